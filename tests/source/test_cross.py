@@ -50,9 +50,9 @@ class InDirectory(unittest.TestCase):
 
 @unittest.skipUnless(shutil.which('aarch64-linux-gnu-gcc'), 'aarch64-linux-gnu-gcc is not installed')
 class Setup(InDirectory):
-    def set_up(self, *options, properties='', status=0):
+    def set_up(self, *options, source=ROOT, properties='', status=0):
         (self.directory / 'cross.ini').write_text(CROSS_FILE + properties)
-        return os_process.output('meson', 'setup', 'build', ROOT, '--cross-file', 'cross.ini', *options, cwd=self.directory,
+        return os_process.output('meson', 'setup', 'build', source, '--cross-file', 'cross.ini', *options, cwd=self.directory,
                                  env={'PATH': os.environ['PATH']}, status=status, timeout=None)
 
     def commands(self):
@@ -75,6 +75,13 @@ class Setup(InDirectory):
 
     def test_tests_that_were_asked_for_are_not_left_out_silently(self):
         self.assertIn('needs an exe_wrapper', self.set_up('-Dtests=enabled', status=1))
+
+    def test_a_subproject_has_no_tests_whatever_the_options_say(self):
+        (self.directory / 'subprojects').mkdir()
+        (self.directory / 'subprojects/engset').symlink_to(ROOT)
+        (self.directory / 'meson.build').write_text("project('user', 'c')\nsubproject('engset')\n")
+        missing = 'tls', 'http', 'sqlite', 'postgres', 'libdw', 'observe', 'dashboard'
+        self.set_up('--auto-features=enabled', *(f'-Dengset:{name}=disabled' for name in missing), source='.')
 
 
 @unittest.skipUnless(shutil.which(EMULATOR), f'{EMULATOR} is not installed')
