@@ -77,8 +77,11 @@ static inline __attribute__((always_inline)) bool shadow_is_zero(const uint8_t *
     return !(all[0] | all[1]);
 }
 
+/* For a part of one line. It reads all of that line, which is in the same page. */
 static void shadow_zero_bytes(uint8_t *at, const uint8_t *end)
 {
+    if (at == end || shadow_is_zero(at - (uintptr_t)at % LINE_BYTES, LINE_BYTES))
+        return;
     for (; at < end; at++)
         if (*at)
             *at = 0;
