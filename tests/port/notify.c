@@ -320,7 +320,14 @@ static void pair_open_high(void)
     es_close(low);
 }
 
-REAL_STORY(a_plain_close_is_reported_and_the_next_file_with_the_number_is_not, 1, "")
+static void play_with_plain_closes(void (*body)(void))
+{
+    if (ESI_TSAN)
+        skip_since("ThreadSanitizer defines close() in the program, so the runtime does not see it");
+    play_real(body);
+}
+
+STORY_WITH(a_plain_close_is_reported_and_the_next_file_with_the_number_is_not, 1, "", play_with_plain_closes)
 {
     pair_open_high();
     const es_pid pid = requester_start();
