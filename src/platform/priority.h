@@ -25,7 +25,7 @@ void esi_thread_set_slices(pid_t tid, enum esi_slices slices);
 void esi_thread_set_model(pid_t tid);
 
 /* Gives the calling thread the policy, the priority and the nice value of the model, as far as the kernel
- * allows. */
+ * allows. Under a seccomp filter, a model with a real-time policy is not followed. */
 void esi_thread_follow_model(void);
 
 /* Is the policy of the thread `tid` SCHED_FIFO or SCHED_RR? */
