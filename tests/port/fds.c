@@ -90,4 +90,5 @@ STORY(the_deadline_holds_and_wrong_events_are_refused, "")
     fds[2].events = POLLRDHUP;
     EXPECT(es_wait_fds(fds, 4, 0) == ES_EINVAL);
     EXPECT(detail_says("POLLIN, POLLOUT or both"));
+    EXPECT(es_wait_fds(&(struct pollfd){.fd = 0}, 1, 0) == ES_EINVAL);
 }

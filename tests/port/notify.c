@@ -409,6 +409,23 @@ STORY(an_urgent_event_that_the_poller_has_consumed_is_reported, "")
     urgent_expect_in_three_ways(pair[0]);
 }
 
+REAL_STORY(an_urgent_event_does_not_change_the_error_for_a_closed_descriptor, 1, "")
+{
+    pair_open();
+    const int fd = fcntl(pair[0], F_DUPFD_CLOEXEC, HIGH_FD);
+    const es_pid waiter = es_spawn(waits_for_urgent, ES_TUPLE(es_self(), fd, false));
+    until_it_waits(waiter);
+    EXPECT_INT(es_suspend(waiter), ES_OK);
+    esi_enter();
+    esi_descriptor_hooks.ready((void *)(intptr_t)fd, ESI_POLL_URGENT | ESI_POLL_STAYS);
+    esi_leave();
+    close(fd);
+    EXPECT_INT(es_resume(waiter), ES_OK);
+    int result = 0;
+    EXPECT(got(ES_TUPLE(false, &result)));
+    EXPECT_INT(result, ES_ECLOSED);
+}
+
 /* Each wait asks the poller again, so an event that wakes a process in vain would repeat without end. */
 static void expect_few_events(int events)
 {
