@@ -1,5 +1,6 @@
 /* syslog.c - ES_LOG=syslog, with a socket of the test in place of /dev/log. */
 #include <engset.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -113,6 +114,33 @@ TEST(each_line_of_a_report_is_a_datagram_unless_it_is_folded)
     expect_datagram(27, "error[E0101]: m");
     expect_datagram(27, "  at              here");
     expect_datagram(27, "a count");
+}
+
+/* No earlier test may lose an event. */
+TEST(the_first_lost_event_is_explained_on_stderr)
+{
+    const int saved = dup(STDERR_FILENO), capture = memfd_create("stderr", 0);
+    daemon_stop();
+    dup2(capture, STDERR_FILENO);
+    es_log(ES_LOG_NOTICE, "one");
+    es_log(ES_LOG_NOTICE, "two");
+    const es_err error = es_log_flush(PATIENCE_MS);
+    dup2(saved, STDERR_FILENO);
+    close(saved);
+    daemon_start();
+    assert_int_equal(error, ES_OK);
+    es_log(ES_LOG_NOTICE, "three");
+    expect_datagram(28, "2 events before this one could not be written and are lost");
+    expect_datagram(29, "three");
+
+    char text[400] = "", expected[400];
+    assert_true(pread(capture, text, sizeof text - 1, 0) >= 0);
+    close(capture);
+    snprintf(
+        expected, sizeof expected,
+        "engset: ES_LOG=syslog: events are lost until a syslog daemon reads the datagram socket %s: %s\n",
+        address.sun_path, strerror(ENOENT));
+    assert_string_equal(text, expected);
 }
 
 TEST(events_without_a_daemon_are_counted_when_it_is_back)
