@@ -1,4 +1,5 @@
 /* batch.c - .batches_output: messages share a write, within bounds, and no exit loses their output. */
+#include "base/fail.h"
 #include "behaviour/move.h"
 #include "behaviour/part.h"
 #include "client.h"
@@ -8,7 +9,7 @@
 #include "proc/schedule/when_idle.h"
 #include "real_node.h"
 
-ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush);
+ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush, starve);
 
 enum { MS = 1000000, HOLD_NS = 20 * MS, BURST = 16 };
 
@@ -17,6 +18,7 @@ enum { MS = 1000000, HOLD_NS = 20 * MS, BURST = 16 };
 static _Atomic int handled_count;
 static int write_count, handled_at_first_write;
 static int64_t write_ns;
+static bool has_lacked_memory;
 
 ssize_t __real_esi_sim_send(int fd, const void *data, size_t size, int flags);
 ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags);
@@ -26,6 +28,7 @@ ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags)
         handled_at_first_write = handled_count;
     write_count++;
     write_ns = es_now_ns();
+    has_lacked_memory = esi_fail_stop();
     return __real_esi_sim_send(fd, data, size, flags);
 }
 
@@ -56,6 +59,11 @@ static es_answer subscriber_info(session *self, es_term message)
     if (es_is(message, flush)) {
         EXPECT_INT(es_connection_flush(), 0);
         es_sleep(ES_INFINITY);
+    }
+    int allocation;
+    if (es_match(message, ES_TUPLE(starve, &allocation))) {
+        es_connection_write("x");
+        esi_fail_after((uint64_t)allocation);
     }
     return es_is(message, stop) ? es_stop(es_am_normal) : es_ok();
 }
@@ -229,6 +237,20 @@ SIMULATED_STORY(output_of_16_kib_is_not_held, "")
     es_send(client.server, "x");
     packets_of(client.server);
     EXPECT_COMPARE(write_count, >, 0);
+}
+
+SIMULATED_STORY(output_is_sent_if_there_is_no_memory_to_hold_it, "")
+{
+    int allocation = 0;
+    do {
+        const struct client client = client_of(&batching);
+        has_lacked_memory = false;
+        allocation++;
+        es_send(client.server, ES_TUPLE(starve, allocation));
+        es_sleep(1); /* a read that waits would allocate too */
+        EXPECT_READ(client.fd, "x");
+    } while (has_lacked_memory);
+    EXPECT_COMPARE(allocation, >, 1);
 }
 
 STORY(held_output_is_sent_once_after_a_stop_a_crash_or_a_kill, "")
