@@ -10,6 +10,8 @@
 #define TWENTY      "aAzZ09-_aAzZ09-_aAzZ"
 #define SIXTY_FOUR  TWENTY TWENTY TWENTY "0123"
 
+ES_ATOMS(http_reply);
+
 enum { NEW_LENGTH = 32, CLIENTS = 4, REQUESTS = 50 };
 
 struct id {
@@ -47,6 +49,14 @@ static void identified_get(es_http *request)
     empty_get(request);
 }
 
+static void streaming_get(es_http *request)
+{
+    es_http_begin(request, 200, NULL);
+    es_send(test, ES_TUPLE(began, es_self()));
+    EXPECT(got(began));
+    es_http_identify(request);
+}
+
 static void invalid_header_get(es_http *request)
 {
     EXPECT_INT(es_http_try_add_header(request, "Date", "today"), ES_EINVAL);
@@ -58,10 +68,11 @@ static void exit_get(es_http *request)
     es_exit(es_am_shutdown);
 }
 
-#define SITE                                                             \
-    .listener = {.address = "127.0.0.1:0"}, .request_ms = ES_INFINITY,   \
-    ES_ROUTES({"GET /", empty_get}, {"GET /identified", identified_get}, \
-              {"GET /invalid_header", invalid_header_get}, {"GET /exit", exit_get})
+#define SITE                                                                        \
+    .listener = {.address = "127.0.0.1:0"}, .request_ms = ES_INFINITY,              \
+    ES_ROUTES({"GET /", empty_get}, {"GET /identified", identified_get},            \
+              {"GET /invalid_header", invalid_header_get}, {"GET /exit", exit_get}, \
+              {"GET /streaming", streaming_get})
 ES_HTTP(site, SITE, .before = es_http_identify);
 ES_HTTP(bare_site, SITE);
 ES_HTTP(full_site, SITE, .before = identify_with_full_metadata);
@@ -176,6 +187,17 @@ STORY(a_handler_may_call_the_middleware, "")
 {
     site_start(&bare_site);
     expect_response("/identified", " 204 ");
+}
+
+STORY(a_handler_that_calls_it_after_the_head_was_sent_exits, "")
+{
+    es_pid handler;
+    site_start(&bare_site);
+    ask(GET("/streaming"));
+    EXPECT(got(ES_TUPLE(began, &handler)));
+    const es_ref monitor = es_monitor(handler);
+    es_send(handler, began);
+    EXPECT(got_down(monitor, handler, ES_TUPLE(es_am_badarg, http_reply)));
 }
 
 STORY(the_errors_of_the_library_have_the_id, "")
