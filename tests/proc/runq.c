@@ -325,6 +325,16 @@ static void test_a_long_queue_stays_cold_until_its_last_process_has_run(void **s
         assert_ptr_equal(esi_runq_take(&queue, &goes_on), &crowd[i]);
         assert_int_equal(queue.cold_count > 0, i < LONG - 1);
     }
+
+    static struct esi_stack stack;
+    for (int i = 0; i < LONG; i++) {
+        crowd[i].fiber.stack = &stack;
+        esi_runq_put(&queue, &crowd[i]);
+    }
+    for (int i = 0; i < LONG; i++) {
+        assert_ptr_equal(esi_runq_take_plain(&queue), &crowd[i]);
+        assert_int_equal(queue.cold_count > 0, i < LONG - 1);
+    }
 }
 
 int main(void)
