@@ -74,6 +74,12 @@ NODE_STORY(a_thread_that_is_a_parent_stays_and_gets_the_policy_of_the_node, .sch
     EXPECT_INT(waitpid(child, NULL, 0), child);
 }
 
+SIMULATED_STORY(the_only_thread_of_a_node_does_not_retire, "")
+{
+    for (int i = 0; i < 2; i++)
+        EXPECT_INT(thread_after(ENDING_EXIT), gettid());
+}
+
 /* ---- the threads of the pool ---- */
 
 static void policy_read(void *out)
