@@ -5,6 +5,7 @@
 #include <engset.h>
 #include "ending.h"
 #include "os_process.h"
+#include "outcome.h"
 #include "quiet.h"
 #include "platform/bare.h"
 
@@ -181,6 +182,29 @@ SHORT_STORY(deferred_functions_run_once_before_the_destructors_except_after_a_fa
     EXPECT_RAN("21fo");
     wait_for_end(es_spawn(leaves, BY_ABORT));
     EXPECT_RAN("o");
+}
+
+static void receives_for_ever(void *unused)
+{
+    (void)unused;
+    got_within(ping, ES_INFINITY);
+}
+
+static void waits_in_a_defer(void)
+{
+    es_defer(receives_for_ever, NULL);
+    es_react(stops, NULL);
+}
+
+/* The warning has a rate limit, so no earlier test may cause it. */
+LOGGED_STORY(a_kill_during_a_deferred_function_causes_no_warning)
+{
+    es_ref monitor;
+    const es_pid pid = es_spawn_monitor(&monitor, waits_in_a_defer);
+    let_all_come_to_rest();
+    es_send_exit(pid, es_am_kill);
+    EXPECT_DOWN(monitor, "killed");
+    EXPECT(!is_logged("es_defer()"));
 }
 
 static void exits_again(void *unused)
