@@ -1,5 +1,6 @@
 /* tests/upgrade/retired.c - what the runtime keeps of a retired version, and what it forgets. */
 #include <malloc.h>
+#include <sys/prctl.h>
 #include "backtrace/symbol.h"
 #include "behaviour/part.h"
 #include "cluster/rpc/export.h"
@@ -222,6 +223,28 @@ REAL_RELEASE_STORY(a_process_that_stays_blocked_costs_no_memory_while_the_node_w
     EXPECT_INT(write(pipe_ends[1], "", 1), 1);
     wait_for_end(blocked);
     EXPECT(is_unmapped_soon("1"));
+    close(pipe_ends[0]);
+    close(pipe_ends[1]);
+}
+
+/* Root may read the system calls of a program that is not dumpable. */
+REAL_RELEASE_STORY(a_blocked_process_holds_no_other_code_although_its_system_call_is_hidden, "")
+{
+    enum { NOBODY = 65534 };
+    const struct esi_span nowhere = {0x5a5a5a5a5a5a5a00, 0x5a5a5a5a5a5a5a01}; /* no word of a stack */
+    const uid_t user = geteuid();
+    is_blocked = false;
+    EXPECT_INT(pipe(pipe_ends), 0);
+    const es_pid blocked = es_spawn(blocks_in_read);
+    EXPECT(SOON(is_blocked));
+    EXPECT(user != 0 || seteuid(NOBODY) == 0);
+    EXPECT_INT(prctl(PR_SET_DUMPABLE, 0), 0);
+    EXPECT(SOON(esi_holders_find(nowhere, ESI_HOLDERS_OF_CODE, 1, ignores_holder, NULL) == 0));
+    EXPECT(user != 0 || seteuid(user) == 0);
+    EXPECT_INT(prctl(PR_SET_DUMPABLE, 1), 0);
+
+    EXPECT_INT(write(pipe_ends[1], "", 1), 1);
+    wait_for_end(blocked);
     close(pipe_ends[0]);
     close(pipe_ends[1]);
 }
