@@ -225,6 +225,15 @@ class KeepPid(Appliance):
         self.assertEqual(self.node.wait(PATIENCE_S), 0)
         self.assertIn(f'{new} has stopped gracefully', self.log())
 
+    def test_as_pid_1_it_reports_the_signal_of_the_node_in_its_exit_status(self):
+        container = ('unshare', *USER, '--pid', '--fork', '--kill-child', '--mount-proc')
+        self.need_namespace(*container)
+        self.start(within=container)
+        [keeper] = procfs.children(self.node.pid)
+        [node] = procfs.children(keeper)
+        os.kill(node, signal.SIGKILL)
+        self.assertEqual(self.node.wait(PATIENCE_S), 128 + signal.SIGKILL)
+
 
 class Notify(Appliance):
     def setUp(self):
