@@ -170,6 +170,18 @@ class Verdict(Case):
         self.outlast_trial(self.load)
         self.assertIn('where the old version had 2 in 200', self.do('status'))
 
+    def test_so_it_does_if_that_version_had_no_errors(self):
+        self.version(1)
+        self.version(2, 'FAILS_EVERY=3')
+        self.serve_trials()
+        self.do('upgrade', 2)
+        self.kept.close()
+        self.other.close()
+        self.upgrade_by_restart('app', 2)
+        self.kept = self.connect()
+        self.soon(lambda: self.load() and 'has excess errors' in self.do('status'))
+        self.assertIn('where the old version had 0 in 200', self.do('status'))
+
     def test_canary_takes_the_only_listener_and_lists_several(self):
         self.version(1)
         self.version(2, 'WITHOUT_ADMIN')
