@@ -107,6 +107,7 @@ ES_HTTP(plain, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS);
 ES_HTTP(unlimited, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = ES_INFINITY);
 ES_HTTP(impatient, SITE, .request_ms = LIMIT_MS, .late_max = LATE_MAX);
 ES_HTTP(patient, SITE, .request_ms = SECOND);
+ES_HTTP(forgiving, SITE, .request_ms = LIMIT_MS, .grace_ms = ES_INFINITY, .late_max = LATE_MAX);
 ES_HTTP(invalid, SITE, .request_ms = LIMIT_MS, .late_max = -2);
 
 int count_stuck(void) __asm__("__wrap_esi_stuck_count");
@@ -369,6 +370,27 @@ SIMULATED_STORY(neither_kills_nor_a_backlog_that_grows_extend_the_grace, "")
     }
     EXPECT(there_is(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_killed)));
     end();
+}
+
+static void play_with_few_processes(void (*body)(void))
+{
+    story_begin(body);
+    const int status = es_run_simulated(1, story_first, NULL, &(es_options){.process_limit = 100}, NULL);
+    story_check(status, "simulated", 1);
+}
+
+STORY_WITH(an_endless_grace_kills_no_handler_at_the_process_limit, 1, "", play_with_few_processes)
+{
+    es_pid handler, filler;
+    begin(&forgiving);
+    const int fd = ask(GET("/queue?hangs"));
+    EXPECT(got(ES_TUPLE(began, &handler)));
+    do
+        filler = es_spawn(waits);
+    while (!es_pid_is_none(filler));
+    EXPECT_INT(hear_status(fd, LIMIT_MS + SOON_MS), 503);
+    EXPECT(es_is_alive(handler));
+    es_send_exit(handler, es_am_kill);
 }
 
 SIMULATED_STORY(a_handler_that_checks_its_deadline_skips_the_work, "")
