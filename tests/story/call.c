@@ -132,6 +132,30 @@ STORY(a_caller_can_be_ended_while_it_waits_and_the_server_does_not_mind, "")
     EXPECT(es_try_call(p, ES_TUPLE(add, 5), 5000, &out) == ES_OK && es_match(out, ES_TUPLE(es_am_ok, 5)));
 }
 
+static void calls_with_unread_messages(void *to)
+{
+    es_term out;
+    es_send(es_self(), hello);
+    es_send(es_self(), hello);
+    (void)!es_try_call(*(es_pid *)to, silent, ES_INFINITY, &out);
+    EXPECT(!"the call has returned");
+}
+
+static void calls_when_it_exits(es_pid *to)
+{
+    es_defer(calls_with_unread_messages, to);
+    es_exit(es_am_shutdown);
+}
+
+STORY(a_call_of_a_process_that_is_exiting_does_not_return, "")
+{
+    static es_pid to;
+    es_ref ref;
+    to = es_spawn(server);
+    const es_pid caller = es_spawn_monitor(&ref, calls_when_it_exits, &to);
+    EXPECT(got_down(ref, caller, es_am_shutdown));
+}
+
 STORY(a_server_that_is_killed_in_a_call_wakes_all_callers, "")
 {
     enum { CALLERS = 20 };
@@ -371,6 +395,7 @@ int main(void)
         cmocka_unit_test(failures_come_back_from_a_call_that_tries),
         cmocka_unit_test(failures_of_a_plain_call_end_the_caller),
         cmocka_unit_test(a_caller_can_be_ended_while_it_waits_and_the_server_does_not_mind),
+        cmocka_unit_test(a_call_of_a_process_that_is_exiting_does_not_return),
         cmocka_unit_test(a_server_that_is_killed_in_a_call_wakes_all_callers),
         cmocka_unit_test(a_caller_that_is_killed_in_its_call_leaves_nothing_at_the_server),
         cmocka_unit_test(a_thread_that_is_no_process_may_ask),
