@@ -84,6 +84,11 @@ class KeepPid(Appliance):
         os.kill(self.pid(), signal.SIGKILL)
         self.assertEqual(self.node.wait(PATIENCE_S), -signal.SIGKILL)
 
+    def test_it_starts_no_node_without_its_pipes(self):
+        limited = 'sh', '-c', 'ulimit -n 4 && exec "$@"', 'sh'
+        result = os_process.run(*limited, ENGSET, 'run', '--keep-pid', self.home / 'app', status=1)
+        self.assertRegex(result.stderr, r'\Aerror: --keep-pid cannot open a pipe: .*\n\Z')
+
     def test_it_reaps_orphans(self):
         self.start()
         self.ask('probe', 'orphan')
@@ -93,6 +98,16 @@ class KeepPid(Appliance):
         self.assertEqual(parent, str(self.node.pid))
         self.await_reaping(orphan)
         self.assertEqual(self.node.stop(signal.SIGTERM), 0)
+
+    def test_a_program_of_the_node_inherits_none_of_its_pipes(self):
+        self.start()
+        self.ask('probe', 'orphan')
+        orphan = int((self.home / 'orphan').read_text())
+        self.addCleanup(os.kill, orphan, signal.SIGKILL)
+        standard = {os.readlink(f'/proc/{self.node.pid}/fd/{number}') for number in range(3)}
+        pipes = {name for name in procfs.open_files(self.node.pid) if name.startswith('pipe:')} - standard
+        self.assertEqual(len(pipes), 2)
+        self.assertEqual(pipes & set(procfs.open_files(orphan)), set())
 
     def test_both_nodes_of_a_restart_die_with_it(self):
         nodes = self.draining()
