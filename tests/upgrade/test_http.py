@@ -87,6 +87,18 @@ class Verdict(Case):
             self.assertFalse(self.is_promoted(number))
             self.do('rollback', number)
 
+    def test_only_the_last_promoted_version_excuses_errors(self):
+        for number, macros in (1, ['FAILS_EVERY=10']), (2, ['FAILS_EVERY=10']), (3, []), (4, ['FAILS_EVERY=1']):
+            self.version(number, *macros)
+        self.serve_trials()
+        self.do('upgrade', 2)
+        self.soon(lambda: self.load() and self.is_promoted(2))
+        self.do('upgrade', 3)
+        self.do('promote')
+        self.do('upgrade', 4)
+        self.soon(lambda: self.load() and 'has excess errors' in self.do('status'))
+        self.assertIn('where the old version had 0 in ', self.do('status'))
+
     def test_a_good_version_is_promoted_after_an_outage_which_excuses_no_later_one(self):
         self.version(1)
         self.version(2)
@@ -214,6 +226,14 @@ class Requests(Case):
             self.do('promote')
             self.do('upgrade', 3, '--again')
 
+    def test_a_new_name_does_not_wait_for_the_running_requests(self):
+        self.version(1, 'ADMIN_NAME=NULL')
+        self.version(2, 'WITHOUT_STATS')
+        self.serve()
+        self.begin('/slow')
+        self.assertNotRegex(self.do('upgrade', 2, '--timeout', 1000), 'needs a restart|warning')
+        (self.home / 'go').touch()
+
     def test_a_plan_does_not_name_the_memory_that_the_library_keeps_after_a_timeout(self):
         self.version(1)
         self.version(2)
@@ -269,7 +289,7 @@ class Requests(Case):
             for options in ['--dry-run'], []:
                 self.assertIn(f'app.{key} must be an integer from', self.do('upgrade', 2, '--reload-config', *options, status=1))
         self.assertEqual(self.get('/upload', body=b'1234'), 200)
-        config.write_text('#{app => #{body_bytes_max => 0}}')
+        config.write_text('#{app => #{body_bytes_max => 0, client_ms => undefined}}')
         self.do('upgrade', 2, '--reload-config')
         self.assertEqual(self.get('/upload', body=b'1234'), 413)
 
