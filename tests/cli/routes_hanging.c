@@ -20,16 +20,22 @@ static void backend_delete(es_http *request)
     es_http_respond(request, eventfd_write(backend, INT32_MAX) == 0 ? 204 : 500, NULL, "");
 }
 
+/* A destructor, since a kill may find the handler in its own code, just after read() has returned. */
+static void waiting_end(void *count)
+{
+    --*(_Atomic int *)count;
+}
+
 static void backend_get(es_http *request)
 {
     eventfd_t count;
     es_http_configure(request, .request_ms = atoi(es_http_query(request, "limit_ms")));
+    es_must(es_own((void *)&waiting_count, waiting_end));
     waiting_count++;
     ssize_t size;
     do /* as a library would, so that a kill strands the handler */
         size = read(backend, &count, sizeof count);
     while (size < 0 && errno == EINTR);
-    waiting_count--;
     es_http_respond(request, size > 0 ? 204 : 500, NULL, "");
 }
 
