@@ -10,7 +10,7 @@
 #include "sql/checkpointer.h"
 #include "sql/driver.h"
 
-enum { LIMIT_BYTES = 16 << 20, LONG_MB = 20, WARNED_MB = 70, READ_MS = 100 };
+enum { LIMIT_BYTES = 16 << 20, LONG_MB = 20, WARNED_MB = 70, READ_MS = 100, ROUND_MS = 3000 };
 
 ES_ATOMS(warned);
 ES_ATOM(shop_name, "shop");
@@ -221,6 +221,7 @@ SQL_STORY(a_long_reader_causes_a_warning_and_no_hold_and_the_log_shrinks_after_i
     write_mb(WARNED_MB);
     const es_ref monitor = checkpointer_start();
     EXPECT_NEXT(warned);
+    EXPECT(!got_within(warned, ROUND_MS)); /* the log has not doubled */
     reader_end(reader);
     EXPECT_NEXT(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_normal));
     write_row(&shop);
