@@ -56,10 +56,8 @@ static void connection_report(connection *self, const struct call *c)
         es_send(board, ES_TUPLE(set_up, (es_now_ns() - self->arrived_ns) / 1000));
         self->arrived_ns = 0;
     }
-    if (c->lost) {
+    if (c->lost)
         es_send(board, ES_TUPLE(lost, c->lost == crashed ? own : other));
-        exchange_note(lost, self->key, c->lost);
-    }
     if (self->is_member && call_is_released(c)) {
         exchange_note(over, self->key);
         es_leave(exchange_calls, es_self());
@@ -67,8 +65,8 @@ static void connection_report(connection *self, const struct call *c)
     }
 }
 
-/* Saves the call, carries out its steps, and frees it. False: it is over. A line of calls.log
- * is written first: a crash may then double it, but not lose it. */
+/* Saves the call, carries out its steps, and frees it. False: it is over. A line of calls.log, and the
+ * journal's `lost`, are written first: a crash may then double them, but not lose them. */
 static bool connection_commit(connection *self, struct call *c)
 {
     const bool goes_on = !call_is_over(c);
@@ -76,6 +74,8 @@ static bool connection_commit(connection *self, struct call *c)
     for (int i = 0; i < 2; i++)
         if (c->ended[i])
             records_add(c->ended[i]);
+    if (c->lost)
+        exchange_note(lost, self->key, c->lost);
     calls_save(self->key, c);
     for (const struct call_step *step = c->steps; step; step = step->next)
         for (int i = 0; i < step->plan.send_count; i++) {
