@@ -322,7 +322,7 @@ class Certificates(InFolder):
         os_process.run('openssl', 'x509', '-in', 'ca.pem', '-key', 'ca.key', '-days', str(days), '-out', 'ca.pem', cwd=self.folder)
 
     def test_an_expired_authority_signs_nothing(self) -> None:
-        self.put_authority(-1)
+        self.put_authority(0)  # OpenSSL 3.5 rejects a negative number
         before = {name: (self.folder / name).read_bytes() for name in self.files()}
         out, err = self.engset(1, 'certs', '--folder', '.', 'a@b')
         self.assertEqual(out, '')
