@@ -11,6 +11,7 @@
 #include "base/random.h"
 #include "case.h"
 #include "proc/schedule/quiet.h"
+#include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
 enum { US = 1000, WORK_NS = 5 * US, EVENTS = 100000 };
@@ -112,10 +113,13 @@ static void run(void (*first)(void *))
     assert_int_equal(es_run(first, NULL, &(es_options){.schedulers = 1}), 0);
 }
 
-/* With one scheduler no wait is noted, so this lasts. */
+/* With one scheduler no wait is noted, so this lasts. A process may touch its scheduler only in the runtime:
+ * outside it, the watchdog may give the scheduler to another thread at any time. */
 static void switch_spin_on(void)
 {
+    esi_enter();
     esi_node.schedulers[0].poll_spin.is_on = true;
+    esi_leave();
 }
 
 static int noted[2]; /* events, without and with a second core */
@@ -125,11 +129,15 @@ static void waits_for_a_timer_descriptor(void *unused)
     (void)unused;
     const int fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
     for (int may_spin = 0; may_spin <= 1; may_spin++) {
+        esi_enter();
         esi_node.may_spin = may_spin;
+        esi_leave();
         for (int i = 0; i < (may_spin ? 200 : 5) && !noted[may_spin]; i++) {
             timerfd_settime(fd, 0, &(struct itimerspec){.it_value.tv_nsec = 2000000}, NULL);
             es_wait_fd(fd, POLLIN, ES_INFINITY);
+            esi_enter();
             noted[may_spin] = esi_node.schedulers[0].poll_spin.events;
+            esi_leave();
         }
     }
     close(fd);
