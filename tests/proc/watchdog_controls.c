@@ -81,18 +81,20 @@ TEST(a_forbidden_job_does_not_run_and_a_forced_one_is_due)
     esi_cycle_hooks.tick = NULL;
 }
 
-static _Atomic(struct esi_worker *) yielding_worker;
-static _Atomic(uint64_t) yield_count;
-static _Atomic(bool) may_stop_yielding;
+static _Atomic(struct esi_worker *) looping_worker;
+static _Atomic(uint64_t) call_count;
+static _Atomic(bool) may_stop_looping;
+static void (*looped_call)(void);
 
-static void yields_under_a_lock(void)
+/* The lock keeps the process on its thread. */
+static void loops_under_a_lock(void)
 {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     pthread_mutex_lock(&mutex);
-    yielding_worker = esi_worker_self();
-    while (!may_stop_yielding) {
-        es_yield();
-        yield_count++;
+    looping_worker = esi_worker_self();
+    while (!may_stop_looping) {
+        looped_call();
+        call_count++;
     }
     pthread_mutex_unlock(&mutex);
 }
@@ -103,23 +105,56 @@ static void looks_at_nothing(struct esi_worker *worker, void *unused)
     (void)unused;
 }
 
-/* A handover and a kill both begin with such a catch. Nearly each attempt succeeds, however the cores are shared. */
-TEST(a_process_that_calls_the_runtime_in_a_tight_loop_can_be_caught)
+/* A handover and a kill both begin with such a catch. Many attempts succeed, however the cores are shared. */
+static void assert_loop_can_be_caught(void (*call)(void))
 {
     enum { ATTEMPTS = 200 };
     if (ESI_TSAN)
         skip_since("ThreadSanitizer defines the functions of pthreads, so no lock is counted");
     assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
     watchdog_control(ESI_WATCH_FORBIDDEN, ESI_WATCH_NORMAL);
-    es_spawn(yields_under_a_lock);
+    looped_call = call;
+    may_stop_looping = false;
+    es_spawn(loops_under_a_lock);
     int caught = 0;
     for (int i = 0; i < ATTEMPTS; i++) {
-        for (const uint64_t before = yield_count; yield_count == before;)
+        for (const uint64_t before = call_count; call_count == before;)
             usleep(50);
-        caught += esi_worker_look_at(yielding_worker, looks_at_nothing, NULL);
+        caught += esi_worker_look_at(looping_worker, looks_at_nothing, NULL);
     }
-    may_stop_yielding = true;
+    may_stop_looping = true;
     watchdog_control(ESI_WATCH_NORMAL, ESI_WATCH_NORMAL);
     assert_int_equal(es_node_stop(ES_INFINITY), ES_OK);
     assert_in_range(caught, ATTEMPTS / 10, ATTEMPTS);
+}
+
+TEST(a_process_that_calls_the_runtime_in_a_tight_loop_can_be_caught)
+{
+    assert_loop_can_be_caught(es_yield);
+}
+
+/* As many replacements of libc do. The system call stands for their work. */
+static void enters_in_place(void)
+{
+    getppid();
+    if (esi_enter_in_place())
+        esi_leave();
+}
+
+TEST(so_can_one_that_enters_it_in_place)
+{
+    assert_loop_can_be_caught(enters_in_place);
+}
+
+/* As es_own() does. */
+static void enters_unscheduled(void)
+{
+    getppid();
+    esi_enter_unscheduled();
+    esi_leave_unscheduled();
+}
+
+TEST(so_can_one_that_enters_it_unscheduled)
+{
+    assert_loop_can_be_caught(enters_unscheduled);
 }
