@@ -116,6 +116,33 @@ REAL_STORY(no_kill_comes_between_an_open_and_its_owner, 1, "")
     REPEAT_UNTIL(descriptors_open() <= before, es_sleep(1)); /* a stranded process ends late */
 }
 
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void opens_under_a_lock(void)
+{
+    pthread_mutex_lock(&mutex);
+    for (is_running = true; !must_stop;)
+        close(open("/dev/null", O_RDONLY));
+    pthread_mutex_unlock(&mutex);
+    es_sleep(ES_INFINITY);
+}
+
+REAL_STORY(an_open_under_a_lock_does_not_deliver_a_kill, 1, "")
+{
+    is_running = must_stop = false;
+    const es_pid pid = start(opens_under_a_lock);
+    REPEAT_UNTIL(is_running, es_sleep(1));
+    const int64_t grace_end_ns = es_deadline_in_ms(1000);
+    es_send_exit(pid, es_am_kill);
+    es_sleep(200); /* the watchdog signals it after 10 ms. If it comes later, this proves less. */
+    must_stop = true;
+    EXPECT_GONE(pid);
+    if (es_now_ns() >= grace_end_ns) /* the machine has stalled, and the kill no longer had to wait */
+        return;
+    EXPECT_INT(pthread_mutex_trylock(&mutex), 0);
+    pthread_mutex_unlock(&mutex);
+}
+
 static void allocates_for_ever(void)
 {
     for (void *block = malloc(1);; is_running = true)
@@ -125,6 +152,39 @@ static void allocates_for_ever(void)
 REAL_STORY(no_kill_leaves_a_list_locked, 1, "")
 {
     kill_at_random_points(allocates_for_ever);
+}
+
+/* ---- the node stops ---- */
+
+static int gate[2];
+static _Atomic(bool) has_allocated;
+
+static void allocates_after_a_blocked_call(void)
+{
+    is_running = true;
+    unnamed_insist(gate[0]);
+    free(blocks[0] = malloc(1));
+    has_allocated = true;
+}
+
+static void strand_an_owner(void)
+{
+    is_running = false;
+    const es_pid pid = start(allocates_after_a_blocked_call);
+    REPEAT_UNTIL(is_running, es_sleep(1));
+    es_send_exit(pid, es_am_kill);
+    EXPECT_GONE(pid);
+}
+
+/* Its thread stays for good, so this test comes last. */
+TEST(a_stranded_owner_may_allocate_after_its_node_has_stopped)
+{
+    assert_int_equal(pipe(gate), 0);
+    play_real(strand_an_owner);
+    close(gate[1]);
+    for (int ms = 0; !has_allocated && ms < STORY_PATIENCE_MS; ms++)
+        usleep(1000);
+    assert_true(has_allocated);
 }
 
 int main(void)

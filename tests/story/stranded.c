@@ -1,5 +1,6 @@
 /* stranded.c - a killed process whose call returns at last ends, and its thread serves again. */
 #include "story.h"
+#include <arpa/inet.h>
 #include <engset.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -333,12 +334,34 @@ static void let_return_in_the_next_node(void)
 CASE(a_process_of_a_node_that_has_stopped_runs_nothing_more, 1, "")
 {
 #if ESI_ASAN
-    /* Now, and not at the exit: the code of that process still runs, so its node must leave it its memory. This
-     * case stands last. */
+    /* Now, and not at the exit: the code of that process still runs, so its node must leave it its memory. */
     __lsan_do_leak_check();
 #endif
     play_real(strand_and_stop);
     play_real(let_return_in_the_next_node);
+}
+
+/* The process has its own buffer for the result of inet_ntoa(). */
+static void formats_before_and_afterwards(void)
+{
+    const struct in_addr address = {htonl(INADDR_LOOPBACK)};
+    inet_ntoa(address);
+    wait_at_gate();
+    gone_on += strcmp(inet_ntoa(address), "127.0.0.1") == 0;
+}
+
+static void strand_a_user_of_libc(void)
+{
+    strand(formats_before_and_afterwards, 1);
+}
+
+CASE(its_code_may_still_call_libc, 1, "")
+{
+    play_real(strand_a_user_of_libc);
+    pthread_barrier_wait(&gate);
+    for (int ms = 0; !gone_on && ms < STORY_PATIENCE_MS; ms++)
+        usleep(1000);
+    assert_int_equal(gone_on, 1);
 }
 
 /* ---- a resource that the call has returned ---- */
