@@ -5,6 +5,7 @@
 #include "expect.h"
 #include "listener/protocol.h"
 #include "proc/process/limit_kill.h"
+#include "proc/schedule/schedule.h"
 
 enum { BOUND_MS = 1500 }; /* longer than the second that any kill waits */
 
@@ -96,4 +97,27 @@ STORY_WITH(so_is_one_that_gets_its_lock_after_the_watchdog_has_seen_the_limit, 1
     EXPECT(got_down(monitor, pid, es_am_killed));
     event_post(&may_continue);
     REPEAT_UNTIL(node_info().stranded == 0, es_sleep(1));
+}
+
+static bool is_fatal_under_lock;
+
+/* In the runtime, the signal stays in the inbox. */
+static void exceeds_limit_under_lock(void)
+{
+    pthread_mutex_lock(&mutex);
+    struct esi_process *self = esi_enter();
+    const bool is_sent = esi_limit_kill_send(self->id);
+    is_fatal_under_lock = esi_signals_must_end(self);
+    esi_leave();
+    EXPECT(is_sent);
+    pthread_mutex_unlock(&mutex);
+    waits();
+}
+
+/* The handler of the kill signal and the waits of libc ask that question. */
+STORY_WITH(before_the_bound_an_unhandled_kill_is_not_fatal_for_a_running_holder, 1, "", play_briefly)
+{
+    is_fatal_under_lock = true;
+    wait_for_end(es_spawn_opt(ES_WITH(.memory_limit_bytes = 1 << 20), exceeds_limit_under_lock));
+    EXPECT(!is_fatal_under_lock);
 }

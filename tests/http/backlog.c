@@ -1,0 +1,34 @@
+/* backlog.c - threads may use the records of late handlers concurrently. ThreadSanitizer finds a missing lock. */
+#include "http/backlog.h"
+
+#include <pthread.h>
+#include "case.h"
+
+enum { THREADS = 3, ROUNDS = 5000 };
+
+static const es_http_route routes[2];
+
+static void *thread_has_late_handlers(void *unused)
+{
+    const struct esi_location location = {0};
+    for (int i = 0; i < ROUNDS; i++) {
+        const es_http_route *route = &routes[i % 2];
+        struct esi_http_backlog *backlog = esi_http_backlog_join(route, 1, &location);
+        struct esi_http_rejection rejection;
+        esi_http_backlog_admit(route, (uint64_t)i, &rejection);
+        esi_http_backlog_on_success(route, 0, INT64_MAX);
+        esi_http_backlog_level(backlog);
+        esi_http_backlog_leave(backlog, i % 3 != 0);
+    }
+    return unused;
+}
+
+TEST(test_no_record_remains_after_the_last_late_handler)
+{
+    pthread_t threads[THREADS];
+    for (int i = 0; i < THREADS; i++)
+        assert_int_equal(pthread_create(&threads[i], NULL, thread_has_late_handlers, NULL), 0);
+    for (int i = 0; i < THREADS; i++)
+        pthread_join(threads[i], NULL);
+    assert_int_equal(esi_http_backlog_bits, 0);
+}
