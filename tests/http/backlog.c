@@ -1,4 +1,4 @@
-/* backlog.c - threads may use the records of late handlers concurrently. ThreadSanitizer finds a missing lock. */
+/* backlog.c - threads may use the records of late handlers concurrently. */
 #include "http/backlog.h"
 
 #include <pthread.h>

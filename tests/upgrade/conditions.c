@@ -1,5 +1,5 @@
-/* conditions.c - in a large cluster, the comparison of versions asks a bounded number of nodes. Replacements stand in
- * for the cluster. */
+/* conditions.c - in a large cluster, the comparison of versions asks a bounded number of nodes. Replacements
+ * stand in for the cluster. */
 #include "upgrade/release/conditions.h"
 
 #include "expect.h"
