@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/vfs.h>
+#include <time.h>
 #include <unistd.h>
 #include "cases.h"
 
@@ -124,5 +125,6 @@ int main(int argc, char **argv)
     }
     if (!chosen)
         return argc > 1;
+    tzset(); /* otherwise the log thread opens /etc/localtime for the first report, and takes a number */
     return argc > 2 ? es_run_simulated(1, first_main, NULL, NULL, NULL) : es_run(first_main, NULL, NULL);
 }
