@@ -2,6 +2,7 @@
 """test_parts.py - scripts/test.sh builds, runs, skips and repeats the right tests, here those of a small project."""
 import os
 import pathlib
+import shlex
 import shutil
 import tempfile
 import unittest
@@ -83,7 +84,9 @@ class Parts(unittest.TestCase):
         self.assertEqual(list(self.root.glob('tests/**/__pycache__')), [])
 
     def test_the_probes_of_the_compiler_write_nothing_into_the_source_tree(self):
-        self.write('build/bin/gcc', f'#!/bin/sh\n[ "$1" = -Wl,--version ] && touch probe\nexec {shutil.which("gcc")} "$@"\n')
+        # The old PATH keeps a wrapper such as ccache from finding this script again, and running it forever.
+        compiler = shlex.join(['env', f'PATH={os.environ["PATH"]}', shutil.which('gcc')])
+        self.write('build/bin/gcc', f'#!/bin/sh\n[ "$1" = -Wl,--version ] && touch probe\nexec {compiler} "$@"\n')
         (self.root / 'build/bin/gcc').chmod(0o755)
         self.write('tests/meson.build', "test('one', find_program('true'))")
         self.run_parts('gcc')
