@@ -355,8 +355,7 @@ static _Atomic(bool) is_in_library;
 static void blocks_in_a_library(void)
 {
     blocks[0] = malloc(1);
-    is_in_library = true;
-    unnamed_insist(fds[0]);
+    unnamed_insist(fds[0], &is_in_library);
 }
 
 REAL_STORY(a_stranded_process_keeps_its_blocks_until_its_call_returns, 1, "")

@@ -23,8 +23,8 @@ bool unnamed_equals(const char *left, const char *right);
 /* In a third library. */
 void locking_lock(void);
 
-/* Reads, and tries again after a signal. */
-void unnamed_insist(int fd);
+/* Sets the flag, reads, and tries again after a signal. Whoever sees the flag knows that a kill must wait. */
+void unnamed_insist(int fd, _Atomic(bool) *has_begun);
 
 /* Does the shadow refuse the first byte of `block`? */
 bool unnamed_is_refused(const volatile void *block);

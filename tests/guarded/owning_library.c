@@ -83,8 +83,9 @@ int unnamed_jump_to_pipe(int fds[2])
     return pipe(fds);
 }
 
-void unnamed_insist(int fd)
+void unnamed_insist(int fd, _Atomic(bool) *has_begun)
 {
+    *has_begun = true;
     for (char byte; read(fd, &byte, 1) < 0;)
         continue;
 }

@@ -161,8 +161,7 @@ static _Atomic(bool) has_allocated;
 
 static void allocates_after_a_blocked_call(void)
 {
-    is_running = true;
-    unnamed_insist(gate[0]);
+    unnamed_insist(gate[0], &is_running);
     free(blocks[0] = malloc(1));
     has_allocated = true;
 }
