@@ -10,6 +10,7 @@
 #include "platform/thread.h"
 #include "platform/thread_clock.h"
 #include "proc/fault/report.h"
+#include "proc/schedule/worker.h"
 #include "real_node.h"
 #if ESI_ASAN
 #include <sanitizer/lsan_interface.h>
@@ -355,13 +356,68 @@ static void strand_a_user_of_libc(void)
     strand(formats_before_and_afterwards, 1);
 }
 
-CASE(its_code_may_still_call_libc, 1, "")
+static void let_continue_without_a_node(void)
 {
-    play_real(strand_a_user_of_libc);
     pthread_barrier_wait(&gate);
     for (int ms = 0; !gone_on && ms < STORY_PATIENCE_MS; ms++)
         usleep(1000);
     assert_int_equal(gone_on, 1);
+}
+
+CASE(its_code_may_still_call_libc, 1, "")
+{
+    play_real(strand_a_user_of_libc);
+    let_continue_without_a_node();
+}
+
+enum { LENT_VALUE = 42 };
+static const int *_Atomic lent;
+static _Atomic(bool) is_borrower_stranded;
+
+static void reads_a_lent_variable_afterwards(void)
+{
+    wait_at_gate();
+    gone_on += *lent == LENT_VALUE;
+}
+
+/* With AddressSanitizer, the variable would not be on the stack. */
+__attribute__((no_sanitize_address)) static void lends_a_variable(void)
+{
+    const int variable = LENT_VALUE;
+    lent = &variable;
+    strand(reads_a_lent_variable_afterwards, 1);
+    is_borrower_stranded = true;
+    es_sleep(ES_INFINITY);
+}
+
+static void strand_a_borrower(void)
+{
+    es_spawn(lends_a_variable);
+    AWAIT(is_borrower_stranded);
+}
+
+CASE(its_code_may_still_use_the_stack_of_its_parent, 1, "")
+{
+    play_real(strand_a_borrower);
+    let_continue_without_a_node();
+}
+
+enum { QUEUED_MESSAGES = 200000 };
+static uint64_t peak_pool_bytes;
+
+static void strand_and_fill_the_pool(void)
+{
+    strand(formats_before_and_afterwards, 1);
+    for (int i = 0; i < QUEUED_MESSAGES; i++)
+        es_send(es_self(), ES_TUPLE(i, i));
+    peak_pool_bytes = esi_pool_stats(&esi_node.pool).mapped_bytes;
+}
+
+CASE(its_node_still_releases_the_memory_of_other_messages, 1, "")
+{
+    play_real(strand_and_fill_the_pool);
+    assert_in_range(esi_pool_stats(&esi_node.pool).mapped_bytes, 0, peak_pool_bytes / 4);
+    let_continue_without_a_node();
 }
 
 /* ---- a resource that the call has returned ---- */

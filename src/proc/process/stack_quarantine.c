@@ -29,16 +29,24 @@ static _Atomic(uint16_t) filter[FILTER_SIZE];
 
 /* ---- the records; the lock is held ---- */
 
-/* A stack that the kernel does not make usable again is lost. */
-static void record_release(size_t index)
+/* Removes a record, and returns its stack. NULL: the kernel does not make it usable again, so it is lost. */
+static struct esi_stack *record_remove(size_t index)
 {
     esi_assert(index < record_count);
     struct record record = records[index];
     record_count--;
     memmove(&records[index], &records[index + 1], (record_count - index) * sizeof *records);
     filter[record.owner % FILTER_SIZE]--;
-    if (!record.is_protected || esi_stack_try_reopen(record.stack, record.stack->low))
-        esi_stack_close(NULL, &record.stack);
+    if (record.is_protected && !esi_stack_try_reopen(record.stack, record.stack->low))
+        return NULL;
+    return record.stack;
+}
+
+static void record_release(size_t index)
+{
+    struct esi_stack *stack = record_remove(index);
+    if (stack)
+        esi_stack_close(NULL, &stack);
 }
 
 /* When the node stops, the children end in any order, and their destructors may still use the stack. */
@@ -154,6 +162,14 @@ bool esi_stack_quarantine_release(void)
         record_release(0);
     pthread_mutex_unlock(&lock);
     return has_record;
+}
+
+void esi_stack_quarantine_abandon(void)
+{
+    pthread_mutex_lock(&lock);
+    while (record_count > 0)
+        record_remove(record_count - 1);
+    pthread_mutex_unlock(&lock);
 }
 
 uint64_t esi_stack_quarantine_owner_of(uintptr_t address)

@@ -84,6 +84,9 @@ void esi_stack_quarantine_enter(struct esi_process *p);
 /* Frees the oldest stack, when memory is short or the node stops. False: there is none. */
 bool esi_stack_quarantine_release(void);
 
+/* Leaves all stacks mapped for good, when the node stops and an orphan may still run. */
+void esi_stack_quarantine_abandon(void);
+
 /* Returns the id of the ended process in whose stack `address` lies, or 0. Takes a lock. */
 uint64_t esi_stack_quarantine_owner_of(uintptr_t address);
 
