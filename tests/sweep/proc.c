@@ -718,6 +718,11 @@ SWEEP(esi_needs_0_8, TAKES_NOTHING)
     TRY_VOID(esi_needs_0_8());
 }
 
+SWEEP(esi_needs_0_9, TAKES_NOTHING)
+{
+    TRY_VOID(esi_needs_0_9());
+}
+
 SWEEP(esi_module_mark, TAKES_NOTHING)
 {
     TRY_VOID(esi_module_mark(&a_module, ESI_MARK_FLAGS));

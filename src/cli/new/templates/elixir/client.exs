@@ -3,7 +3,7 @@ defmodule EngsetProgram.MixProject do
   use Mix.Project
 
   def project do
-    [app: :engset_program, version: "0.8.0", elixir: "~> 1.14", elixirc_paths: ["."], erlc_paths: ["."]]
+    [app: :engset_program, version: "0.9.0", elixir: "~> 1.14", elixirc_paths: ["."], erlc_paths: ["."]]
   end
 
   def application do
