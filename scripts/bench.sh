@@ -85,7 +85,7 @@ fi
 build_release() {
     [ -f $release/build.ninja ] ||
         meson setup $release --buildtype=release -Db_ndebug=false -Dtests=disabled
-    meson configure $release -Dbuildtype=release -Db_ndebug=false -Dexamples=auto # make install of 0.2.0 left them out
+    meson configure $release -Dbuildtype=release -Db_ndebug=false -Dexamples=auto
     ninja -C $release build.ninja # an older folder may not know the targets of today
     # Only what is measured: the rest of the project has its own builds.
     targets='bench/floor bench/echo-load bench/steady'
@@ -252,7 +252,6 @@ if [ -n "$only" ]; then
     done
     all=$named
 fi
-left_out=$([ -z "$engset" ] || engset_rows | grep -vxF "$(echo "$all" | tr ' ' '\n')" | sed 's/.*/"&"/' | paste -sd, -)
 
 # --- the runs ---
 
@@ -348,7 +347,7 @@ awk -v benches="$(echo "$all" | tr '\n' ' ')" -v repeat="$repeat" -v quick="${qu
     -v memory="$memory" -v system_name="${system:-unknown}" -v kernel="$(uname -sr)" -v arch="$(uname -m)" \
     -v compiler="$(${CC:-cc} --version 2>/dev/null | head -n 1)" -v commit="$commit" \
     -v load="$load_before" -v load_after="$(load_of)" -v json=build/bench.json -v markdown=build/bench.md \
-    -v main="$main" -v left_out="$left_out" -v unsteady=$unsteady -v goal_file=bench/goals.tsv '
+    -v main="$main" -v unsteady=$unsteady -v goal_file=bench/goals.tsv '
 BEGIN {
     CONVFMT = "%.10g"
     unit_count = split("ns_per_op bytes cores_used per_second", units, " ")
@@ -614,7 +613,7 @@ END {
     for (i = 1; i <= kinds; i++)
         if (kind[i] in version)
             printf ",%s:%s", quoted(kind[i]), quoted(version[kind[i]]) > json
-    printf "},\n \"left_out\":[%s],\n \"unsteady\":%d,\n \"failures\":[", left_out, unsteady > json
+    printf "},\n \"unsteady\":%d,\n \"failures\":[", unsteady > json
     for (i = 1; i <= failed_count; i++)
         printf "%s%s", (i > 1 ? "," : ""), failed[i] > json
     printf "],\n \"goals\":[" > json

@@ -88,7 +88,6 @@ test-all|zlib1g-dev|file /usr/include/zlib.h|optional|a library that must work i
 test-all|libxml2-dev|module libxml-2.0|optional|a library that must survive its callers' NULL pointers
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
 test-all|haproxy|cmd /usr/sbin/haproxy|optional|sends PROXY headers to a listener
-test-all|liblua5.4-dev|module lua5.4|optional|a library whose callers crash and must leak nothing
 test-all|libhiredis-dev|module hiredis|optional|a library that must wait without a thread
 test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread; the webhooks of the template entities
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters

@@ -28,19 +28,13 @@ REFERENCE = 'docs/reference'
 LUNR = Path(search.__file__).parent / 'templates/search/lunr.js'  # MkDocs has it for its own themes
 # What a page counts in the search; the first pattern that matches. Lists of pages and histories mention everything.
 SEARCH_WEIGHTS = {
-    r'CHANGELOG.*|docs/old-releases.md|docs/(\w+/|how-to/)?README.md': 0.4,
+    r'CHANGELOG.*|docs/(\w+/|how-to/)?README.md': 0.4,
     r'docs/decisions/.*|(apps|bench|clients|models|src|tests)/.*|CONTRIBUTING.md': 0.7,
     r'docs/reference/(which-function|environment).md': 1.4,  # these answer a question in one place
     r'docs/(how-to|tutorial)/.*': 1.15,
     r'docs/reference/engset.*|examples/.*': 0.9,
     r'.*': 1,
 }
-# Links to these pages, and to these sections of the changelog, must keep working.
-MOVED_PAGES = {
-    'docs/how-to/own-allocations.html': 'docs/reference/own-allocations.html',
-    'docs/reference/port-http-project.html': 'docs/old-releases.html#port-an-http-project-of-03',
-}
-OLD_RELEASE_ANCHORS = ('040', '030', '020', '010-with-libengsetso1', '010')
 
 log = logging.getLogger('mkdocs.site_hooks')
 
@@ -254,16 +248,6 @@ def replace_search(folder: Path) -> None:
         shutil.copyfile(LUNR, worker.with_name('lunr.js'))
 
 
-def write_redirects(folder: Path) -> None:
-    """The script keeps the anchor of the old link. Without scripts the reader gets the top of the page."""
-    for old, new in MOVED_PAGES.items():
-        target = posixpath.relpath(new, posixpath.dirname(old))
-        anchor = "''" if '#' in new else 'location.hash'
-        (folder / old).parent.mkdir(parents=True, exist_ok=True)
-        (folder / old).write_text(f'<!DOCTYPE html><title>Moved</title><script>location.replace("{target}" + {anchor})</script>'
-                                  f'<meta http-equiv="refresh" content="0; url={target}"><a href="{target}">This page has moved.</a>\n')
-
-
 def on_config(config: Any) -> None:
     config.mdx_configs['toc']['slugify'] = forge_anchor
     # A template of Material 8 has such a sequence, and MkDocs would print a traceback for it.
@@ -295,8 +279,6 @@ def on_page_read_source(page: Any, config: Any) -> str:
 def on_page_content(content: str, page: Any, config: Any, files: Files) -> str:
     # The second of two equal headings gets the anchor NAME-1 on a forge, and NAME_1 here. Both work.
     content = re.sub(r'<h\d id="([^"]+)_1">', r'<a id="\1-1"></a>\g<0>', content)
-    old_anchors = ''.join(f'<a id="{anchor}"></a>' for anchor in OLD_RELEASE_ANCHORS)
-    content = content.replace('<h2 id="older-releases">', old_anchors + '<h2 id="older-releases">')
     return link_names(content, page.url)
 
 
@@ -309,4 +291,3 @@ def on_page_context(context: Any, page: Any, config: Any, nav: Navigation) -> No
 def on_post_build(config: Any) -> None:
     check_links()
     replace_search(Path(config.site_dir))
-    write_redirects(Path(config.site_dir))

@@ -115,7 +115,7 @@ static void on_second(figures *f)
     enum { WARM_S = 45 }; /* a call lasts some, and lingers for 32 s */
     f->seconds = (es_now_ns() - exchange->started_ns + 500000000) / 1000000000;
     f->rss_kb = resident_kb();
-    f->calls_up = es_members(exchange_calls, NULL, 0);
+    f->calls_up = exchange_calls_count();
     if (f->calls_up > f->calls_up_max)
         f->calls_up_max = f->calls_up;
     if (f->seconds == WARM_S)

@@ -5,7 +5,7 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
-ES_ATOMS(calls, journal);
+ES_ATOMS(calls, journal, calls_up);
 ES_ATOM(store, "exchange_store");
 
 enum { PATIENCE_MS = 20000, AGAIN_MAX_MS = 128 };
@@ -28,29 +28,41 @@ __attribute__((constructor)) static void exchange_limit_arenas(void)
     mallopt(M_TRIM_THRESHOLD, 1 << 20);
 }
 
-void *exchange_persistent(const char *name, size_t size_bytes)
+void *exchange_require(void *persistent)
 {
-    void *memory = es_persistent(name, size_bytes);
-    if (!memory) {
-        fprintf(stderr, "exchange: %s has a different size in the running version, or there is no memory\n",
-                name);
+    if (!persistent) {
+        fprintf(stderr, "exchange: %s\n", es_last_detail());
         abort();
     }
-    return memory;
+    return persistent;
 }
 
-es_pid *exchange_members(es_atom group, int64_t *count)
+es_err exchange_calls_join(void)
 {
-    enum { SLACK = 64 }; /* more may join before we look again */
-    es_node_info node;   /* to count the members would take as long as to list them */
-    es_node_info_get(&node);
-    for (int64_t room = node.processes + SLACK;; room = *count + SLACK) {
-        es_pid *pids = es_alloc((size_t)room * sizeof *pids);
-        *count = es_members(group, pids, room);
-        if (*count <= room)
-            return pids;
-        es_free(pids);
-    }
+    return es_registry_join(calls_up, calls_up, es_nil());
+}
+
+void exchange_calls_leave(void)
+{
+    es_registry_leave(calls_up, calls_up);
+}
+
+int64_t exchange_calls_count(void)
+{
+    return es_registry_member_count(calls_up, calls_up);
+}
+
+es_pid *exchange_calls_list(int64_t *count)
+{
+    es_term members;
+    if (es_registry_members(calls_up, calls_up, &members) != ES_OK)
+        es_exit(es_am_system_limit);
+    es_pid *pids = es_alloc(((size_t)es_list_length(members) + 1) * sizeof *pids);
+    *count = 0;
+    for (es_term rest = members; es_match(rest, ES_CONS(ES_TUPLE(&pids[*count], ES_ANY), &rest));)
+        ++*count;
+    es_drop(members);
+    return pids;
 }
 
 int64_t exchange_now_ms(void)

@@ -93,17 +93,21 @@ void exchange_find_callee(const struct sip_message *invite, struct bindings *out
 
 /* ---- what they have in common (common.c) ---- */
 
-/* As es_persistent(), for a constructor: it ends the OS process where that returns NULL. */
-void *exchange_persistent(const char *name, size_t size_bytes);
+/* Returns a result of es_persistent_typed(). For a constructor: it ends the OS process if that is NULL. */
+void *exchange_require(void *persistent);
 
-/* The group of the calls whose telephones are not all released, and the registry of all calls (calls.h). */
+/* The registry of all calls (calls.h). */
 extern es_atom exchange_calls;
 
 /* The table of keeper.h. */
 extern es_atom exchange_store;
 
-/* The members of `group`, in memory of the caller's (es_free()); how many goes to `*count`. Process only. */
-es_pid *exchange_members(es_atom group, int64_t *count);
+/* The group of the calls whose telephones are not all released. The list is the caller's until es_free(), and its length
+ * goes to `*count`. Only the count is for any thread. */
+es_err exchange_calls_join(void);
+void exchange_calls_leave(void);
+int64_t exchange_calls_count(void);
+es_pid *exchange_calls_list(int64_t *count);
 
 /* es_now_ns() in milliseconds. */
 int64_t exchange_now_ms(void);

@@ -18,5 +18,5 @@ bool handover_is_old(void)
 /* The new OS process takes over the calls that only linger, or wait for a process. */
 bool handover_is_drained(void)
 {
-    return es_members(exchange_calls, NULL, 0) == 0;
+    return exchange_calls_count() == 0;
 }

@@ -12,7 +12,7 @@ static char sentence[600];
 
 __attribute__((constructor)) static void find_site(void)
 {
-    site = is = exchange_persistent("exchange.site", sizeof *is);
+    site = is = exchange_require(es_persistent_typed(exchange_site, struct site));
 }
 
 #define SAY(...) (snprintf(sentence, sizeof sentence, __VA_ARGS__), sentence)

@@ -6,7 +6,7 @@
 
 ES_ATOMS(room, push);
 
-enum { PIECE_BYTES = 64 << 10, DOWNLOAD_BYTES = 1 << 30, MEMBERS_MAX = 10000 };
+enum { PIECE_BYTES = 64 << 10, DOWNLOAD_BYTES = 1 << 30 };
 
 static void plaintext_get(es_http *request)
 {
@@ -16,7 +16,7 @@ static void plaintext_get(es_http *request)
 static es_answer member_init(int *self, es_term args)
 {
     (void)self, (void)args;
-    es_must(es_join(room, es_self()));
+    es_must(es_registry_join(room, 0, es_nil()));
     return es_ok();
 }
 
@@ -41,10 +41,7 @@ static void push_post(es_http *request)
     es_bin text;
     if (es_http_try_body(request, &text) != ES_OK)
         return;
-    es_pid *members = es_alloc(MEMBERS_MAX * sizeof *members);
-    const int64_t count = es_members(room, members, MEMBERS_MAX);
-    for (int64_t i = 0; i < count && i < MEMBERS_MAX; i++)
-        es_send(members[i], ES_TUPLE(push, text));
+    es_registry_send(room, 0, ES_TUPLE(push, text));
     es_http_respond(request, 204, NULL, "");
 }
 

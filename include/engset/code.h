@@ -7,7 +7,7 @@
  *   supervisors, pools                         state whose type has changed. A supervisor's init runs again
  *   other processes                            keep running their old code until they call es_become()
  *   functions of ES_EXPORT()                   are those of the current version
- *   static variables                           belong to one version: see es_persistent()
+ *   static variables                           belong to one version: see es_persistent_typed()
  *
  * Source: Erlang's code loading; OTP release handling. C only. */
 #ifndef ENGSET_CODE_H
@@ -17,22 +17,21 @@
 
 ES_BEGIN_DECLS
 
-/* Returns `size_bytes` of memory under `name`: the same memory in each version of a module, zeroed at the
- * first call, and valid until the OS process exits. A module uses it for data that an executable would keep
- * in static variables. It must not hold a pointer into a module. No lock protects it.
+ES_API void *esi_persistent(const char *name, size_t size_bytes) __asm__("es_persistent");
+
+/* Returns the T under `name`, an identifier: the same memory in each version of a module, zeroed at the first
+ * call, and valid until the OS process exits. A module uses it for data that an executable would keep in
+ * static variables. It must not hold a pointer into a module. No lock protects it. An upgrade checks T as it
+ * checks a state, and is rejected if T has changed.
+ *
+ *     struct totals *totals = es_persistent_typed(totals, struct totals);
  *
  * NULL: there is no memory, or the name exists with a different size. Any thread, also in a constructor.
  * Source: persistent_term. */
-ES_API void *es_persistent(const char *name, size_t size_bytes);
-
-/* es_persistent() for one T, under a name that is an identifier. An upgrade checks T as it checks a state,
- * and is rejected if T has changed.
- *
- *     struct totals *totals = es_persistent_typed(totals, struct totals); */
-#define es_persistent_typed(name, T)                      \
-    __extension__({                                       \
-        ESI_TYPE_MARKER(persistent_##name, T);            \
-        (__typeof__(T) *)es_persistent(#name, sizeof(T)); \
+#define es_persistent_typed(name, T)                       \
+    __extension__({                                        \
+        ESI_TYPE_MARKER(persistent_##name, T);             \
+        (__typeof__(T) *)esi_persistent(#name, sizeof(T)); \
     })
 
 /* A conversion as a node reads it from a module that is not loaded. Its size leaves no gaps in the

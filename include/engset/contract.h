@@ -158,8 +158,8 @@ struct es_contract_step {
     bool is_ignored;  /* a late message that lost a race: it is dropped, and the wait continues */
 };
 
-/* The name, offset and size of a field, for the tables. */
-/* The designator keeps -Wextra silent about members that files of an earlier release do not initialize. */
+/* The name, offset and size of a field, for the tables. The designator keeps -Wextra silent about the members
+ * that a row leaves at 0. */
 #define ESI_PLACE(type, field) .name = #field, offsetof(type, field), sizeof(((type *)0)->field)
 
 /* A state as one side sees it. */

@@ -1,4 +1,4 @@
-/* engset/link.h - links, monitors, aliases, names, groups, timers.
+/* engset/link.h - links, monitors, aliases, names, timers.
  *
  * They have exactly the semantics of OTP. Each comment names the corresponding function. */
 #ifndef ENGSET_LINK_H
@@ -118,26 +118,6 @@ ES_API es_pid es_whereis(es_atom name);
 /* Writes up to `max` registered names and returns how many there are. Any thread. Source:
  * erlang:registered/0. */
 ES_API int64_t es_registered(es_atom *names, int64_t max);
-
-/* ------------------------ groups */
-
-/* Adds `pid` to a group of this node. The group exists as long as it has members. A process may join a group
- * several times, and leaves all groups when it ends.
- *   ES_ENOPROC  the process has ended
- *   ES_EINVAL   `pid` belongs to another node
- *   ES_ECLOSED  no node runs
- *   ES_ENOMEM
- *
- * Any thread. Source: OTP pg, its local part. */
-ES_API ES_CHECKED es_err es_join(es_atom group, es_pid pid);
-
-/* Takes back one es_join() of `pid`. ES_ENOTFOUND: the process is not in the group (OTP: not_joined). Any
- * thread. */
-ES_API es_err es_leave(es_atom group, es_pid pid);
-
-/* Writes up to `max` members of the group and returns how many there are. A process appears as often as it
- * has joined. Any thread. */
-ES_API int64_t es_members(es_atom group, es_pid *pids, int64_t max);
 
 /* ------------------------ timers */
 

@@ -9,7 +9,7 @@
  * G2  A block with bytes that the program can index has red zones: its header, and all past its end.
  * G3  A block into which the program has had a pointer is poisoned whole when it is freed, and waits in a quarantine.
  *     Any other is used again immediately.
- * G4  A free block has the shadow 0, and no bytes of the program: the search for released blocks reads all chunks.
+ * G4  A free block has the shadow 0.
  * G5  The first granule of a chunk has ESI_POISON_CHUNK. No other memory has.
  *
  * Only the owner of a block writes its shadow. guarded/chunks.c reads this layout for the reports. */
@@ -150,7 +150,6 @@ static inline void esi_pool_remove_red_zones(void *block, size_t bytes)
 {
     if (!esi_pool_has_red_zones(block))
         return;
-    memset((char *)block + ESI_POOL_SMALLEST, 0, bytes - ESI_POOL_SMALLEST);
     esi_pool_paint(block, esi_pool_capacity(bytes), 0);
 }
 

@@ -1,9 +1,8 @@
 /* base/text.c - appends text to a buffer of fixed size. */
 #include <string.h>
 #include "base/assert.h"
-#include "base/character.h"
+#include "base/escape.h"
 #include "base/text.h"
-#include "base/utf8.h"
 
 void esi_text_init(struct esi_text *text, char *bytes, size_t size)
 {
@@ -98,57 +97,17 @@ void esi_text_hex(struct esi_text *text, uint64_t value)
     append_number(text, value, 16, 1, "");
 }
 
-/* The character that follows the backslash in the escape of `character`: a letter, 'u' for \uXXXX, or 0 if it
- * needs no escape. */
-static char escape_of(uint32_t character)
-{
-    switch (character) {
-    case '"':
-        return '"';
-    case '\\':
-        return '\\';
-    case '\b':
-        return 'b';
-    case '\f':
-        return 'f';
-    case '\n':
-        return 'n';
-    case '\r':
-        return 'r';
-    case '\t':
-        return 't';
-    }
-    return esi_character_is_unsafe(character) ? 'u' : 0;
-}
-
-/* Appends \uXXXX. All characters that need an escape are below 65536. */
-static bool append_unicode_escape(struct esi_text *text, uint32_t character)
-{
-    char escape[6] = {'\\', 'u'};
-    for (int i = 0; i < 4; i++)
-        escape[2 + i] = "0123456789abcdef"[character >> (12 - 4 * i) & 15];
-    return append_whole(text, escape, sizeof escape);
-}
-
 static void append_escaped(struct esi_text *text, const char *bytes, size_t length, bool is_quoted)
 {
     bool fits = true;
     while (length > 0 && fits) {
-        uint32_t character;
-        unsigned size = esi_utf8_decode(bytes, length, &character);
-        char escape = size ? escape_of(character) : 'u';
-        if (!size)
-            character = 0xfffd;
-        if (!is_quoted && (escape == '"' || escape == '\\'))
-            escape = 0;
-        if (!escape)
-            fits = append_whole(text, bytes, size);
-        else if (escape == 'u')
-            fits = append_unicode_escape(text, character);
+        const struct esi_escape escape = esi_escape_first(bytes, length);
+        if (!is_quoted && (*bytes == '"' || *bytes == '\\'))
+            fits = append_whole(text, bytes, 1);
         else
-            fits = append_whole(text, (char[]){'\\', escape}, 2);
-        bytes += size ? size : 1;
-        length -= size ? size : 1;
+            fits = append_whole(text, escape.bytes, escape.size);
+        bytes += escape.input_size;
+        length -= escape.input_size;
     }
 }
 

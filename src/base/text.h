@@ -30,9 +30,7 @@ void esi_text_i64(struct esi_text *text, int64_t value);
 void esi_text_padded(struct esi_text *text, uint64_t value, unsigned width);
 void esi_text_hex(struct esi_text *text, uint64_t value);
 
-/* Appends untrusted bytes, escaped for a JSON string. Control characters (also DEL, the C1 ones, line
- * separators and those that change the writing direction), quotes and backslashes become \n, \", \\ or
- * \u001b. A byte that is not valid UTF-8 becomes \ufffd. The text is cut only between characters. */
+/* Appends untrusted bytes, escaped for a JSON string by base/escape.h. The text is cut only between characters. */
 void esi_text_escaped(struct esi_text *text, const char *bytes, size_t length);
 
 /* As esi_text_escaped(), for a terminal or a log that people read: quotes and backslashes stay unchanged. */

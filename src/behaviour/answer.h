@@ -18,7 +18,6 @@ enum esi_answer_what {
 enum esi_answer_then {
     ESI_THEN_NOTHING,
     ESI_THEN_TIMEOUT,
-    ESI_THEN_HIBERNATE,
     ESI_THEN_CONTINUE,
     ESI_THEN_REMOVE, /* event handlers: the handler is removed */
     /* Event handlers: another one replaces it. `reply` is {OldArgs, Which, Args}, which the process owns. */

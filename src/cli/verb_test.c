@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
+#include "base/text_file.h"
 #include "cli/replay_chart.h"
 #include "cli/seed_run.h"
 #include "cli/shrink.h"
@@ -62,9 +63,8 @@ struct wishes {
  * and the carriage return of Windows. */
 static char *trimmed(char *text)
 {
-    static const char mark[] = "\xef\xbb\xbf", blanks[] = " \t\r\n";
-    if (strncmp(text, mark, strlen(mark)) == 0)
-        text += strlen(mark);
+    static const char blanks[] = " \t\r\n";
+    text += esi_text_file_read(text, strlen(text)).text - text;
     text += strspn(text, blanks);
     for (size_t length = strlen(text); length > 0 && strchr(blanks, text[length - 1]); length--)
         text[length - 1] = 0;

@@ -269,7 +269,7 @@ void esi_extra_set_alarm(struct esi_extra *extra, int64_t wall_ms)
     extra->has_changed = true;
 }
 
-/* Before the first attempt the time of the retry is unused. Earlier releases ignore one in the past. */
+/* Before the first attempt the time of the retry is unused. */
 enum { WAKE_ONLY_MS = 1 };
 
 void esi_extra_set_wake_up(struct esi_extra *extra, int64_t wall_ms)

@@ -1,4 +1,4 @@
-/* guarded/counting.h - charges a block without an owner to the process that allocates it, and credits that
+/* guarded/counting.h - charges a block of malloc() to the process that allocates it, and credits that
  * process when any thread frees the block: proc/process/malloc_use.h. All of this is inline code of checks. */
 #ifndef GUARDED_COUNTING_H
 #define GUARDED_COUNTING_H

@@ -84,7 +84,7 @@ void esi_messages_free(unsigned index, void *block, const void *frame)
     }
     struct esi_trailer *trailer = esi_trailer_of((uintptr_t)block, size);
     esi_runtime.find_site(frame, &trailer->freed);
-    esi_block_close(block, size, ESI_HEAP_FREED);
+    esi_block_close(block, size);
     esi_quarantine_push(&cache->queue, &trailer->entry, ESI_HEAP_HEADER_BYTES + esi_capacity_of(size));
     for (struct esi_quarantined *oldest; (oldest = esi_quarantine_pop_excess(&cache->queue, true));)
         cache_recycle(cache, oldest);

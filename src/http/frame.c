@@ -2,6 +2,8 @@
 #include "http/frame.h"
 
 #include <string.h>
+#include <endian.h>
+#include "base/base64.h"
 
 enum { FINAL = 0x80, RESERVED = 0x70, MASKED = 0x80, MASK_BYTES = 4, LENGTH_16 = 126, LENGTH_64 = 127 };
 
@@ -112,21 +114,19 @@ static void sha1_block(uint32_t hash[static 5], const uint8_t block[static 64])
 
 bool esi_http_accept_key(const char *key, char out[static ESI_HTTP_ACCEPT_BYTES])
 {
-    static const char base64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     static const char suffix[] =
         "258EAFA5-E914-47DA-95CA-C5AB0DC85B11\x80"; /* with the first byte of the padding */
-    enum { KEY_BYTES = 24, HASHED_BITS = 8 * (KEY_BYTES + 36), HASH_BITS = 160 };
-    if (strspn(key, base64) != KEY_BYTES - 2 || strcmp(key + KEY_BYTES - 2, "==") != 0)
+    enum { KEY_BYTES = 24, HASHED_BITS = 8 * (KEY_BYTES + 36) };
+    if (strspn(key, ESI_BASE64_DIGITS) != KEY_BYTES - 2 || strcmp(key + KEY_BYTES - 2, "==") != 0)
         return false;
     uint8_t blocks[128] = {[126] = HASHED_BITS >> 8, [127] = HASHED_BITS & 0xff};
-    uint32_t hash[6] = {0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0, 0};
+    uint32_t hash[5] = {0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0};
     memcpy(mempcpy(blocks, key, KEY_BYTES), suffix, sizeof suffix);
     sha1_block(hash, blocks);
     sha1_block(hash, blocks + 64);
-    for (size_t bit = 0; bit < HASH_BITS; bit += 6) {
-        const uint64_t pair = (uint64_t)hash[bit / 32] << 32 | hash[bit / 32 + 1];
-        *out++ = base64[pair >> (58 - bit % 32) & 63];
-    }
-    memcpy(out, "=", sizeof "=");
+    for (size_t i = 0; i < 5; i++)
+        hash[i] = htobe32(hash[i]);
+    esi_base64_encode((const uint8_t *)hash, sizeof hash, out);
+    out[esi_base64_size(sizeof hash)] = '\0';
     return true;
 }

@@ -9,6 +9,7 @@
 
 #include <assert.h>
 #include <sys/param.h>
+#include "base/base64.h"
 #include "http/text.h"
 
 enum state {
@@ -144,7 +145,7 @@ static bool name_decode_extended(es_bin *value)
 /* Decodes =?utf-8?B?base64?= (RFC 2047), as .NET sends it. Returns any other value unchanged. */
 static es_bin name_decode_word(es_bin value)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    static const char digits[] = ESI_BASE64_DIGITS;
     static const char prefix[] = "=?utf-8?B?";
     uint8_t decoded[ENCODED_BYTES_MAX];
     size_t size = 0;

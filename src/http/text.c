@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <time.h>
+#include "base/escape.h"
 
 static uint8_t text_lower(uint8_t byte)
 {
@@ -299,15 +300,13 @@ const char *esi_http_error_body(const char *text, bool is_json, char out[static 
     assert(rest.size < ESI_HTTP_ERROR_BYTES);
     char *to = stpcpy(out, is_json ? "{\"error\":\"" : "");
     while (rest.size > 0) {
-        const uint8_t byte = rest.data[0];
         const size_t size = text_character_size(rest);
         if (size == 0) { /* the text may quote any bytes of the client */
             *to++ = '?';
-        } else if (is_json && byte < ' ') {
-            to += snprintf(to, sizeof "\\u0000", "\\u%04x", byte);
+        } else if (is_json) {
+            const struct esi_escape escape = esi_escape_first((const char *)rest.data, size);
+            to = mempcpy(to, escape.bytes, escape.size);
         } else {
-            if (is_json && (byte == '"' || byte == '\\'))
-                *to++ = '\\';
             to = mempcpy(to, rest.data, size);
         }
         text_skip(&rest, size ?: 1);

@@ -23,7 +23,7 @@ static struct trial *trial_of(const struct esi_http_site *site)
 {
     char name[64];
     (void)snprintf(name, sizeof name, "esi_trial_%s", site->connection->name); /* a long name is cut */
-    return es_persistent(name, sizeof(struct trial));
+    return esi_persistent(name, sizeof(struct trial));
 }
 
 void esi_http_trial_timeout(const struct esi_http_site *site, es_atom version, int64_t start_ns)

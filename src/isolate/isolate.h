@@ -9,8 +9,8 @@
  * starts the child. The child may be hostile: message_policy.c decides what it may send.
  *
  * The node's side first writes a frame with {{Module, Offset, Behaviour}, Name, Report, Node, Creation,
- * Args, Limits}. Limits is {Messages, Policy, MemoryBytes, StackBytes}. The child answers with its pid, and
- * then both sides send signals. Or it answers {refused, Text} and ends. */
+ * Args, Limits}. Limits is {Messages, Policy, MemoryBytes, StackBytes, CountsAll, HasRemovedField, _}.
+ * The child answers with its pid, and then both sides send signals. Or it answers {refused, Text} and ends. */
 #ifndef ISOLATE_ISOLATE_H
 #define ISOLATE_ISOLATE_H
 

@@ -2,7 +2,6 @@
 #include <engset/link.h>
 
 #include "link/alias.h"
-#include "link/group.h"
 #include "link/link.h"
 #include "link/monitor.h"
 #include "link/name.h"
@@ -25,7 +24,6 @@ static enum esi_alias_answer alias_admits(struct esi_process *self, uint64_t ref
 static void link_register_forget(struct esi_process *self)
 {
     esi_name_forget(self);
-    esi_groups_forget(self);
     esi_registry_forget(self);
     esi_timers_forget(self);
 }

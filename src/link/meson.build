@@ -1,7 +1,6 @@
 module_sources = files(
   'alias.c',
   'exit_signal.c',
-  'group.c',
   'link.c', 'parent_exit.c',
   'link_register.c',
   'monitor.c',

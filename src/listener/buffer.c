@@ -41,13 +41,10 @@ static void buffer_replace(struct esi_buffer *b, struct esi_buffer next)
         return;
     struct esi_message *block = esi_message_of(bytes);
     esi_memory_unhang(esi_enter_here(), block);
-    if (block->size_bytes == sizeof *block + TINY_CAPACITY) {
-        if (esi_shadow_is_on())
-            memset(bytes, 0, TINY_CAPACITY); /* G4 of base/pool_guard.h */
+    if (block->size_bytes == sizeof *block + TINY_CAPACITY)
         esi_message_free_here(block);
-    } else {
+    else
         esi_message_end_here(block);
-    }
     esi_leave_here();
 }
 

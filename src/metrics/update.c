@@ -25,7 +25,7 @@ static struct esi_family *metric_resolve(struct esi_metric *metric)
     const char *error = esi_family_get(metric, &family);
     const void *before = __atomic_exchange_n(&metric->family, family, __ATOMIC_SEQ_CST);
     if (error && !before)
-        esi_log(ESI_LOG_ERROR, "the metric %s is refused, and its updates are dropped: %s", metric->name,
+        esi_log(ESI_LOG_ERROR, "the metric %s is rejected, and its updates are dropped: %s", metric->name,
                 error);
     return family;
 }

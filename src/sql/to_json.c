@@ -1,5 +1,6 @@
 /* to_json.c - writes values, and lists and maps of them, as JSON. */
-#include "base/utf8.h"
+#include "base/base64.h"
+#include "base/escape.h"
 #include "sql/value.h"
 
 ES_ATOMS(sql_to_json, neg_infinity);
@@ -13,14 +14,20 @@ struct writer {
     size_t size, capacity;
 };
 
-static inline void writer_add(struct writer *w, const void *bytes, size_t size)
+/* Returns the space for `size` further bytes. */
+static inline char *writer_extend(struct writer *w, size_t size)
 {
     if (w->size + size >= w->capacity) {
         w->capacity = 2 * (w->size + size);
         w->text = es_realloc(w->text, w->capacity);
     }
-    memcpy(w->text + w->size, bytes, size);
     w->size += size;
+    return w->text + w->size - size;
+}
+
+static inline void writer_add(struct writer *w, const void *bytes, size_t size)
+{
+    memcpy(writer_extend(w, size), bytes, size);
 }
 
 static inline void writer_add_text(struct writer *w, const char *text)
@@ -33,59 +40,27 @@ static ES_NORETURN void writer_refuse(void)
     es_exit(ES_TUPLE(es_am_badarg, sql_to_json));
 }
 
-/* Counts the first bytes that stand for themselves. */
-static size_t text_count_plain(const uint8_t *bytes, size_t size)
-{
-    size_t count = 0;
-    while (count < size && bytes[count] >= ' ' && bytes[count] <= '~' && bytes[count] != '"' &&
-           bytes[count] != '\\')
-        count++;
-    return count;
-}
-
 static void writer_add_string(struct writer *w, es_bin text)
 {
-    static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
+    const char *bytes = (const char *)text.data;
     writer_add_text(w, "\"");
     for (size_t at = 0; at < text.size;) {
-        const size_t plain = text_count_plain(text.data + at, text.size - at);
-        writer_add(w, text.data + at, plain);
+        const size_t plain = esi_escape_count_plain(bytes + at, text.size - at);
+        writer_add(w, bytes + at, plain);
         at += plain;
         if (at == text.size)
             break;
-        uint32_t character = 0;
-        const unsigned length = esi_utf8_decode((const char *)text.data + at, text.size - at, &character);
-        const char *found = memchr(special, text.data[at], sizeof special - 1);
-        char escape[sizeof "\\u0000"];
-        if (length == 0) {
-            writer_add_text(w, "\xef\xbf\xbd");
-        } else if (found) {
-            writer_add(w, (const char[]){'\\', letters[found - special]}, 2);
-        } else if (character < ' ') {
-            snprintf(escape, sizeof escape, "\\u%04X", character);
-            writer_add_text(w, escape);
-        } else {
-            writer_add(w, text.data + at, length);
-        }
-        at += length ? length : 1;
+        const struct esi_escape escape = esi_escape_first(bytes + at, text.size - at);
+        writer_add(w, escape.bytes, escape.size);
+        at += escape.input_size;
     }
     writer_add_text(w, "\"");
 }
 
-/* Each 3 bytes give 4 characters of 6 bits. */
 static void writer_add_base64(struct writer *w, es_bin bytes)
 {
-    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     writer_add_text(w, "\"");
-    for (size_t at = 0; at < bytes.size; at += 3) {
-        uint32_t bits = 0;
-        char group[] = "====";
-        for (size_t i = 0; i < 3; i++)
-            bits = bits << 8 | (at + i < bytes.size ? bytes.data[at + i] : 0);
-        for (size_t i = 0; i < 4 && at + i <= bytes.size; i++)
-            group[i] = alphabet[bits >> (18 - 6 * i) & 63];
-        writer_add_text(w, group);
-    }
+    esi_base64_encode(bytes.data, bytes.size, writer_extend(w, esi_base64_size(bytes.size)));
     writer_add_text(w, "\"");
 }
 

@@ -14,7 +14,7 @@ enum {
     STORE_LOAD_BYTES = 4 << 20, /* a load that has read so much leaves the other rows to the next one */
 };
 
-/* A service's id is the fence of this shard, which Engset 0.3.0 never reads. */
+/* A service's id is the fence of this shard. */
 #define STORE_ID_SHARD "-1"
 
 #define STORE_NOT_MIGRATED "the service no longer has format 2"
@@ -33,8 +33,8 @@ static inline void store_log_creation(const char *service, const char *location)
     es_log(ES_LOG_NOTICE, "service %s: has created its tables in %s", service, location);
 }
 
-/* A store of 0.3.0 may copy ours and wrap its connection. It then inherits the functions that were added since, and
- * those get the wrapper. So the process notes its real connections. */
+/* A program's store may copy ours and wrap its connection. The functions that it has not replaced then
+ * get the wrapper. So the process notes its real connections. */
 static inline es_err store_note_connection(void *connection, bool is_open)
 {
     return es_set_specific(connection, is_open ? connection : NULL);

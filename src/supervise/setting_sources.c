@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "base/assert.h"
 #include "base/text.h"
+#include "base/text_file.h"
 #include "behaviour/part.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -429,7 +430,6 @@ static void config_note_content(const struct reader *r, const char *text)
 /* Returns the term of the file, which the caller owns; es_none(): it has none. */
 static es_term config_parse(const struct reader *r)
 {
-    static const char mark[] = "\xef\xbb\xbf"; /* some editors write it */
     size_t length = 0;
     char *text;
     es_term all;
@@ -438,10 +438,10 @@ static es_term config_parse(const struct reader *r)
     if (!text)
         reader_exit(r, error == ES_EOS ? "--config" : r->source);
     config_refuse_zeros(r, text, length);
-    const size_t skipped = strncmp(text, mark, strlen(mark)) == 0 ? strlen(mark) : 0;
-    config_note_content(r, text + skipped);
+    const struct esi_text_file file = esi_text_file_read(text, length);
+    config_note_content(r, file.text);
     esi_enter();
-    error = esi_parse_config(text + skipped, length - skipped, &result);
+    error = esi_parse_config(file.text, file.size, &result);
     esi_leave();
     if (settings_keep(error, &result, &all) != ES_OK)
         reader_exit(r, r->source);

@@ -2,6 +2,7 @@
 #include "supervise/setting_syntax.h"
 
 #include <string.h>
+#include "base/text_file.h"
 
 static bool text_starts_with(const char *text, const char *start)
 {
@@ -154,20 +155,12 @@ bool esi_setting_variable_key(const char *entry, const char *application,
 
 /* ---- secrets ---- */
 
-static bool bytes_start_with(es_bin bytes, const char *start)
+const char *esi_setting_find_secret(es_bin bytes, es_bin *out)
 {
-    return bytes.size >= strlen(start) && memcmp(bytes.data, start, strlen(start)) == 0;
-}
-
-const char *esi_setting_find_secret(es_bin file, es_bin *out)
-{
-    static const char mark[] = "\xef\xbb\xbf";
-    const char *start = (const char *)file.data, *end = start + file.size;
-    if (bytes_start_with(file, "\xff\xfe") || bytes_start_with(file, "\xfe\xff") ||
-        memchr(start, 0, file.size))
-        return "is UTF-16, or no text: save it as UTF-8";
-    if (bytes_start_with(file, mark))
-        start += strlen(mark);
+    const struct esi_text_file file = esi_text_file_read(bytes.data, bytes.size);
+    if (file.is_binary)
+        return ESI_TEXT_FILE_IS_BINARY;
+    const char *start = file.text, *end = start + file.size;
     while (end > start && (end[-1] == '\n' || end[-1] == '\r'))
         end--;
     *out = es_bytes(start, (size_t)(end - start));

@@ -31,6 +31,6 @@ bool esi_setting_variable_key(const char *entry, const char *application,
 
 /* Finds the secret in the bytes of a file: all but a byte order mark, and the line ends at the end. Returns
  * NULL, or else why the file has no secret. */
-const char *esi_setting_find_secret(es_bin file, es_bin *out);
+const char *esi_setting_find_secret(es_bin bytes, es_bin *out);
 
 #endif

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/text_file.h"
 
 const char *esi_tls_other_form(const char *path)
 {
@@ -21,8 +22,8 @@ const char *esi_tls_other_form(const char *path)
         close(fd);
     if (size == 0)
         return "it is empty";
-    if (memcmp(start, "\xff\xfe", 2) == 0 || memcmp(start, "\xfe\xff", 2) == 0)
-        return "it is UTF-16: save it as UTF-8";
+    if (size > 0 && esi_text_file_read(start, (size_t)size).is_binary)
+        return "it " ESI_TEXT_FILE_IS_BINARY;
     if (start[0] == 0x30 && start[1] >= 0x80) /* a sequence of ASN.1 */
         return "it is DER or PKCS #12: convert it to PEM with openssl x509, pkey or pkcs12";
     return NULL;

@@ -23,7 +23,7 @@ BASELINE = HERE / 'baseline'
 CC = ['cc', '-std=gnu17', '-D_GNU_SOURCE', '-DES_ANALYZE', '-DES_GUARDED', '-DES_NO_MARK', '-DESI_RUNTIME', '-w']
 SYSTEM_HEADERS = 'locale poll pthread signal stddef stdint stdio sys/resource sys/socket'.split()
 
-ATTRIBUTE = re.compile(r'__attribute__\s*\(\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)\)|\b_Noreturn\b')
+ATTRIBUTE = re.compile(r'__asm__\(\)|__attribute__\s*\(\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)\)|\b_Noreturn\b')
 STRUCT = re.compile(r'struct (\w+) \{(.*)\}')
 ENUM = re.compile(r'enum (\w* ?)\{(.*)\}')
 INTEGER = re.compile(r'(?:[-+~|<() ]|u?int64_t|\d\w*)+')

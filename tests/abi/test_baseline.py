@@ -1,4 +1,5 @@
 """test_baseline.py BUILD - a program that was compiled with the headers of the baseline runs with today's libraries."""
+import ctypes
 import pathlib
 import re
 import shutil
@@ -58,6 +59,13 @@ class Baseline(unittest.TestCase):
     def test_the_guarded_library_keeps_its_symbols(self):
         baseline = set((interface.BASELINE / 'guarded.txt').read_text().split())
         self.assertEqual(baseline - set(interface.guarded_symbols(BUILD)), set())
+
+    @unittest.skipUnless((BUILD / 'src/libengset-guarded.so').exists(), 'this build has no guarded library')
+    def test_the_guarded_library_replaces_few_functions_of_libc(self):
+        libc = ctypes.CDLL('libc.so.6')
+        replaced = [symbol for symbol in interface.guarded_symbols(BUILD) if hasattr(libc, symbol.partition('@')[0])]
+        self.assertIn('malloc', replaced)
+        self.assertLessEqual(len(replaced), 30, replaced)
 
     def test_each_struct_ends_with_reserved_bytes_or_is_listed(self):
         structs = interface.structs(interface.read(HEADERS)[0])

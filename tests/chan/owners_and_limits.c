@@ -15,27 +15,30 @@ ES_STRUCT(packet, number);
 
 enum { LARGEST = 72 };
 
+static uint32_t echo_size;
+
 static void echoes(void **chans)
 {
     uint8_t bytes[LARGEST];
-    while (esi_chan_recv(chans[0], bytes, ES_INFINITY) == ES_OK)
-        EXPECT(esi_chan_send(chans[1], bytes, ES_INFINITY) == ES_OK);
+    while (esi_chan_recv_as(chans[0], bytes, ES_INFINITY, echo_size, NULL) == ES_OK)
+        EXPECT(esi_chan_send_as(chans[1], bytes, ES_INFINITY, echo_size, NULL) == ES_OK);
 }
 
 SIMULATED_STORY(a_value_of_any_size_arrives_whole_and_no_byte_behind_it_changes, "")
 {
     static const size_t sizes[] = {1, 3, 4, 5, 7, 8, 9, 15, 16, 17, 24, 64, 65};
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
-        void *chans[] = {esi_chan_new(sizes[i], 0), esi_chan_new(sizes[i], 0)};
+        void *chans[] = {esi_chan_new_as(sizes[i], 0, NULL, NULL), esi_chan_new_as(sizes[i], 0, NULL, NULL)};
+        echo_size = (uint32_t)sizes[i];
         es_pid echo = es_spawn(echoes, &chans[0]);
         for (size_t round = 0; round < 4; round++) {
             uint8_t sent[LARGEST], back[LARGEST] = {0};
             for (size_t k = 0; k < LARGEST; k++)
                 sent[k] = (uint8_t)(1 + round + k);
-            EXPECT(esi_chan_send(chans[0], sent, ES_INFINITY) == ES_OK);
+            EXPECT(esi_chan_send_as(chans[0], sent, ES_INFINITY, echo_size, NULL) == ES_OK);
             if (round % 2)
                 let_all_come_to_rest();
-            EXPECT(esi_chan_recv(chans[1], back, ES_INFINITY) == ES_OK);
+            EXPECT(esi_chan_recv_as(chans[1], back, ES_INFINITY, echo_size, NULL) == ES_OK);
             EXPECT(memcmp(sent, back, sizes[i]) == 0 && back[sizes[i]] == 0);
         }
         EXPECT(esi_chan_close(chans[0], es_from_atom(first)) == ES_OK);

@@ -99,10 +99,13 @@ static void test_fields(es_http *request)
 
 static void test_echo(es_http *request)
 {
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
     api_reply(request, 200,
               ES_LIST(es_http_param(request, "word"), api_nullable(es_http_query(request, "a b")),
                       api_nullable(es_http_header(request, "empty")),
-                      api_nullable(es_http_header(request, "name")), es_http_body(request)));
+                      api_nullable(es_http_header(request, "name")), body));
 }
 
 static int64_t test_number(es_http *request)
@@ -114,7 +117,7 @@ static void test_text(es_http *request)
 {
     const size_t size = (size_t)test_number(request);
     const char *text = memset(es_alloc(size + 1), 'x', size);
-    es_http_reply(request, 200, es_http_query(request, "type") ?: "text/plain", text);
+    es_http_respond(request, 200, es_http_query(request, "type") ?: "text/plain", text);
 }
 
 static void test_status(es_http *request)
@@ -128,7 +131,7 @@ ES_ATOMS(request_ms);
 static void test_limit(es_http *request)
 {
     es_must(es_application_set_env("web_shop", request_ms, test_number(request)));
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void test_node(es_http *request)

@@ -6,7 +6,7 @@ static void library_get(es_http *request)
 {
     const size_t size =
         json_dumpb(json_null(), (char *)es_http_query(request, "to"), 9, JSON_ENCODE_ANY); /* bug */
-    es_http_reply(request, size ? 204 : 400, NULL, "");
+    es_http_respond(request, size ? 204 : 400, NULL, "");
 }
 
 static void locked_get(es_http *request)
@@ -15,7 +15,7 @@ static void locked_get(es_http *request)
     pthread_mutex_lock(&lock);
     const size_t length = strlen(es_http_query(request, "name"));
     pthread_mutex_unlock(&lock);
-    es_http_reply(request, length ? 204 : 400, NULL, "");
+    es_http_respond(request, length ? 204 : 400, NULL, "");
 }
 
 /* Crashes with a block of 200 MiB, unless it frees the last one. */
@@ -28,5 +28,5 @@ static void leak_get(es_http *request)
         abort();
     }
     free(blocks[--count]);
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }

@@ -141,7 +141,8 @@ static void library_get(es_http *request)
     do
         libraries[i].use();
     while (is_endless);
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
+    return;
 }
 
 /* In KiB. Resident memory varies more, with the stacks of spare threads. */

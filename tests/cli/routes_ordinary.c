@@ -1,5 +1,4 @@
-/* routes_ordinary.c - ordinary bugs and ordinary C, which test_routes.py puts into routes.c of the template http.
- * It defines OWNS_ALLOCATIONS. */
+/* routes_ordinary.c - ordinary bugs and ordinary C, which test_routes.py puts into routes.c of the template http. */
 #include <assert.h>
 #include <pthread.h>
 #include <sqlite3.h>
@@ -56,10 +55,8 @@ static void bug_get(es_http *request)
     char *memory = memset(hide(malloc(30000)), 1, 30000);
     FILE *file = fopen("/dev/null", "we");
     (void)fputs("output", file);
-    if (!OWNS_ALLOCATIONS) {
-        es_must(es_own(memory, free));
-        es_must(es_own(file, file_close));
-    }
+    es_must(es_own(memory, free));
+    es_must(es_own(file, file_close));
     es_must(es_own_fd(open("/dev/null", O_RDONLY | O_CLOEXEC)));
     char *block = malloc(10);
     free(hide(block));
@@ -73,15 +70,6 @@ static void cache_get(es_http *request)
 {
     static char *cache;
     cache = cache ? cache : strdup("kept");
-    api_reply(request, 200, cache);
-}
-
-static void unowned_cache_get(es_http *request)
-{
-    static char *cache;
-    ES_UNOWNED {
-        cache = cache ? cache : strdup("kept");
-    }
     api_reply(request, 200, cache);
 }
 

@@ -72,7 +72,7 @@ class Elixir(test_new.Installed):
         self.assertRegex(cookie, '^"[0-9A-F]{64}"$')
         name = self.value(iex, 'Atom.to_string(WebShop.Application.node_name())').strip('"')
         iex.soon(lambda: f'the node {name} takes commands' in iex.log(), LIMIT_S)
-        self.assertIn('runs version 0.1.0', self.evaluate(iex, 'Engset.Node.command!(:web_shop, ["status"])')[0])
+        self.assertIn('running version 0.1.0', self.evaluate(iex, 'Engset.Node.command!(:web_shop, ["status"])')[0])
         self.assertIn('failed with status 1', self.value(iex, 'Engset.Node.command!(:web_shop, ["upgrade", "7"])'))
 
     def check_edits(self, iex):

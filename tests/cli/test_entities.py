@@ -114,7 +114,7 @@ class Sqlite(test_new.Installed):
             self.assertEqual(status, 400, response)
             self.assertIn(text, json.loads(response)['error'])
         self.assertEqual(self.ask('PUT', '/orders/c/payment')[0], 404)
-        self.assertIn('positive', self.ask('PUT', '/orders/c', ('\ufeff' + TEA.replace('300', '0')).encode())[1])
+        self.assertIn('positive', self.ask('PUT', '/orders/c', TEA.replace('300', '0'))[1])
         item = '"\\%s\n' + 'é' * 47 + 'x'
         self.assertEqual(json.loads(self.ask('PUT', f'/orders/{"x" * 64}', json.dumps({'item': item, 'cents': 2**63 - 1}))[1]),
                          {'id': 'x' * 64, 'item': item, 'cents': 2**63 - 1, 'paid': False, 'notified': False})

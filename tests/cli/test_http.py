@@ -3,6 +3,7 @@
 
 The first two arguments are those of test_new.py."""
 import concurrent.futures
+import contextlib
 import http.client
 import json
 import os
@@ -12,6 +13,7 @@ import re
 import shutil
 import signal
 import socket
+import sqlite3
 import subprocess
 import sys
 import time
@@ -31,7 +33,7 @@ from waiting import soon
 
 setUpModule = test_new.setUpModule
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/how-to/web-service.md'
-RELEASED = pathlib.Path(__file__).resolve().parents[1] / 'released'
+ITEMS_OF_0_3 = pathlib.Path(__file__).resolve().parents[1] / 'released/0.3/stored/items.sql'
 LIBRARIES = ['jansson', 'sqlite3', 'libpq']
 if not os.path.exists('/usr/share/llhttp/llhttp.c'):  # the sources, which are compiled in place of the library
     LIBRARIES.append('libllhttp')
@@ -197,6 +199,12 @@ class Service(test_new.Installed):
 
 
 class Sqlite(Service):
+    def test_the_database_of_a_project_without_migrations_is_adopted(self):
+        with contextlib.closing(sqlite3.connect(self.folder / self.database)) as database:
+            database.executescript(ITEMS_OF_0_3.read_text())
+        self.serve()
+        self.assertEqual([item['name'] for item in self.expect('GET /items', 200)], ["'); DROP TABLE items; --", 'tea'])
+
     def test_a_version_whose_requests_hang_goes_back(self):
         self.serve()
         self.upgrade_with_short_limit()
@@ -516,29 +524,6 @@ class Postgres(Service):
         self.assertNotRegex(self.log(), r'error\[E')
 
 
-class Released(Service):
-    """The projects that `engset new` of earlier releases has made."""
-
-    def copy(self, name, release='0.3'):
-        self.folder = pathlib.Path(shutil.copytree(RELEASED / release / 'projects' / name, self.home / name))
-
-    def test_a_project_of_http_whose_calls_exit_passes_its_test(self):
-        self.copy('old_http', '0.5')
-        self.assertIn('all tests passed', self.shell('make test CFLAGS='))
-
-    def test_a_project_of_tcp_builds_and_passes_its_test(self):
-        self.copy('old_tcp')
-        self.assertIn('passed', self.shell('make test release SEEDS=1 CFLAGS= GUARDED=0'))
-
-    def test_a_project_of_http_builds_and_todays_template_adopts_its_database(self):
-        project = self.folder
-        self.copy('old_http')
-        self.assertIn('all tests passed', self.shell('make test CFLAGS= GUARDED=0'))
-        self.database, self.folder = self.folder / 'build/test.db', project
-        self.serve()
-        self.assertEqual([item['name'] for item in self.expect('GET /items', 200)], ["'); DROP TABLE items; --", 'tea'])
-
-
 class Prometheus(Service):
     def fetch(self, port, path):
         """Returns the body; nothing while the server starts."""
@@ -577,7 +562,7 @@ class Prometheus(Service):
 
 
 if __name__ == '__main__':
-    tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk'], 'Released': [], 'Prometheus': ['prometheus', 'promtool']}[sys.argv[1].split('.')[0]]]
+    tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk'], 'Prometheus': ['prometheus', 'promtool']}[sys.argv[1].split('.')[0]]]
     missing = [tool for tool in tools if not shutil.which(tool)]
     missing = missing or [name for name in LIBRARIES if os_process.run('pkg-config', '--exists', name, status=None).returncode]
     if sys.argv[1].startswith('Postgres') and not postgres.INITDB:

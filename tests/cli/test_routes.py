@@ -23,19 +23,14 @@ CLIENTS = 4
 ROUNDS = max(1000 // int(os.environ.get('ES_ROUNDS_DIVISOR', 100)) // CLIENTS, 1)  # of each client
 BUGS = ['null', 'heap_overflow', 'local_overflow', 'bad_free', 'double_free', 'use_after_free', 'assertion', 'division',
         'recursion', 'endless_allocation']
-PACKAGES = {'Ordinary': ['sqlite3'], 'Owning': ['sqlite3'], 'Failing': [], 'Ids': [], 'Hanging': [],
+PACKAGES = {'Ordinary': ['sqlite3'], 'Contained': [], 'Failing': [], 'Ids': [], 'Hanging': [],
             'Libraries': ['libcrypto', 'glib-2.0', 'libpcre2-8', 'json-c', 'libarchive']}
 
 
 class Routes(test_http.Service):
-    owns_allocations = False
-
     def serve_with(self, source, rows):
         """The project is unchanged except for its routes, and the libraries that they call."""
-        definition = f'#define OWNS_ALLOCATIONS {int(self.owns_allocations)}\n'
-        self.edit('ES_HTTP(', definition + (HERE / source).read_text() + 'ES_HTTP(')
-        if self.owns_allocations:
-            self.edit('.counts_malloc = GUARDED', '.owns_allocations = true, .except_descriptors = true')
+        self.edit('ES_HTTP(', (HERE / source).read_text() + 'ES_HTTP(')
         self.edit('ES_ROUTES(', 'ES_ROUTES(' + ''.join(f'{{"{path}", {function}}}, ' for path, function in rows.items()))
         makefile = self.folder / 'Makefile'
         makefile.write_text(makefile.read_text().replace(' jansson\n', ' '.join([' jansson', *PACKAGES[type(self).__name__]]) + '\n'))
@@ -63,8 +58,8 @@ class Routes(test_http.Service):
         return sorted(name for name in procfs.open_files(self.node.pid) if 'socket:' not in name and '.db' not in name)
 
 
-class Bugs(Routes):
-    names = 'cache', 'unowned_cache', 'stream', 'descriptor', 'once', 'environment', 'library'
+class Ordinary(Routes):
+    names = 'cache', 'stream', 'descriptor', 'once', 'environment', 'library'
 
     def serve_bugs(self):
         (self.folder / 'kept').write_text('kept')
@@ -88,8 +83,6 @@ class Bugs(Routes):
         for name in self.names:
             self.assertEqual(self.expect(f'GET /{name}', 200), 'kept')
 
-
-class Ordinary(Bugs):
     def test_a_bug_fails_only_its_request_and_what_is_kept_works(self):
         """The bugs between the requests reuse all memory that is free. An endless allocation leaks up to its limit."""
         self.serve_bugs()
@@ -99,30 +92,13 @@ class Ordinary(Bugs):
             self.expect('GET /bug/endless_allocation', 500)
         self.check_what_is_kept()
         self.expect('GET /library?replace', 200)
-        self.assertNotRegex(self.log(), 'es_contain|ES_UNOWNED|es_disown')
-
-
-class Owning(Bugs):
-    owns_allocations = True
-    contained = {f'/{name}': f'{name}_get' for name in ('library', 'locked', 'leak')}
-
-    def test_a_bug_fails_only_its_request_and_what_is_kept_works_or_names_es_unowned(self):
-        """The bugs between the requests reuse all memory that is free."""
-        works, fails = ['unowned_cache', 'descriptor', 'once', 'environment', 'library'], ['cache', 'stream']
-        self.serve_bugs()
-        self.check_what_is_kept()
-        self.check_bugs(BUGS)
-        for name in works:
-            self.assertEqual(self.expect(f'GET /{name}', 200), 'kept')
-        for name in fails:
-            start = len(self.log())
-            self.wait_until(lambda: self.expect(f'GET /{name}', 500) and self.log()[start:], lambda log: 'ES_UNOWNED' in log)
-        self.expect('GET /library?replace', 200)
-        self.wait_until(self.log, lambda log: 'pass it to es_disown()' in log)
         self.assertNotIn('es_contain', self.log())
 
+
+class Contained(Routes):
+    contained = {f'/{name}': f'{name}_get' for name in ('library', 'locked', 'leak')}
+
     def test_leaks_fail_the_liveness_probe_while_they_last(self):
-        self.owns_allocations = False  # or nothing leaks
         self.serve_with('routes_contained.c', self.contained)
         for count in range(1, 7):  # the threshold is lower in a small cgroup
             self.expect('GET /leak', 500)

@@ -125,7 +125,7 @@ class Service(test_new.Installed):
         self.machine.run('umask 077; cp /etc/machine-id /etc/cookie\n'
                          f'sed -i "s|^ExecStart=.*|& --cookie-file %d/cookie\\nLoadCredential=cookie:/etc/cookie|" {UNIT}\n'
                          'systemctl daemon-reload; systemctl start shop')
-        self.assertIn('runs version 1', self.machine.run('engset status shop --cookie-file /etc/cookie'))
+        self.assertIn('running version 1', self.machine.run('engset status shop --cookie-file /etc/cookie'))
 
     def test_the_cookie_may_have_the_acl_of_a_newer_systemd(self):
         """Since version 254 a credential belongs to root:root, except in a user namespace such as this one."""

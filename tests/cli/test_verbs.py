@@ -360,7 +360,7 @@ class Certificates(InFolder):
                           self.engset(1, 'load', 'app', 'a\x1bb\x7f\u202e\x9bü', '--name', 'me', '--certs', 'certs')[1])
             self.assertIn('certs/other@127.0.0.1.pem: No such file',
                           self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
-            self.assertIn('runs version 1', self.engset(0, 'status', 'app', '--certs', 'certs')[0])
+            self.assertIn('running version 1', self.engset(0, 'status', 'app', '--certs', 'certs')[0])
 
     def test_a_node_listens_at_the_address_that_is_given(self) -> None:
         put_version(self.folder / 'app/1', MODULE)

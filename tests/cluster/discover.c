@@ -132,7 +132,7 @@ REAL_STORY(names_are_found_by_the_name_server, 1, "")
     char names[256] = "";
     EXPECT(es_address_parse("127.0.0.1:0", &any) == ES_OK);
     int fd = (int)es_udp_open(&any);
-    EXPECT(es_udp_local(fd, &own) == ES_OK);
+    EXPECT(es_local_address(fd, &own) == ES_OK);
     esi_srv_server = *(struct sockaddr_in *)&own.storage;
     es_spawn(serve_names, fd);
     EXPECT(esi_names_in_dns("node@_engset._tcp.example", collect, names) == ES_OK);

@@ -34,7 +34,7 @@ static void hold_exit(struct esi_process *self)
 static void victim_main(void)
 {
     EXPECT_INT(es_register(service, es_self()), ES_OK);
-    EXPECT_INT(es_join(crew, es_self()), ES_OK);
+    EXPECT_INT(es_registry_join(crew, 0, 0), ES_OK);
     EXPECT_INT(es_registry_register(directory, service), ES_OK);
     EXPECT_INT(es_registry_join(directory, crew, 0), ES_OK);
     EXPECT_INT(es_global_register(service, es_self(), NULL), ES_OK);
@@ -91,7 +91,7 @@ static void expect_not_found(es_pid pid)
     const int64_t count = es_registered(names, 64);
     for (int64_t i = 0; i < count && i < 64; i++)
         EXPECT(!es_atom_equal(names[i], service));
-    EXPECT_INT(es_members(crew, NULL, 0), 0);
+    EXPECT_INT(es_registry_send(crew, 0, 0), 0);
     EXPECT_INT(es_registry_whereis(directory, service).id, 0);
     EXPECT_INT(es_registry_members(directory, crew, &list), ES_OK);
     EXPECT(es_is_nil(list));

@@ -81,9 +81,6 @@ int blocks(int (*call)(void))
     ES_BLOCKING {
         result = call();
     }
-    ES_UNOWNED {
-        result += call();
-    }
     ES_BLOCKING {
         ES_BLOCKING {
             result += call();
@@ -198,7 +195,6 @@ int alternatives(es_chan(int) numbers, int fd, void *endpoint)
     {
         es_alt_recv_if(fd > 0, numbers, &n) return 4;
         es_alt_send_if(fd > 1, numbers, &n) return 5;
-        es_alt_talk(endpoint) return 6;
         es_alt_conversation(endpoint) return 6;
         es_alt_message return 7;
         es_alt_at(10) return 8;
@@ -420,7 +416,6 @@ es_err writes(es_pid listener, es_address *at, es_bin bytes, es_term term)
 static void answers(es_http *request)
 {
     es_http_configure(request, .buffers_writes = true);
-    es_http_write(request, es_http_body(request));
     if (es_http_try_write(request, "text") != ES_OK) {
         es_http_respond_websocket(request, &framer, 1);
         es_http_respond_events(request, &framer, ES_TUPLE(ok, 1));
@@ -428,10 +423,8 @@ static void answers(es_http *request)
     }
     if (es_websocket_text("text") || es_websocket_binary(ES_BINARY("a", "b")) ||
         es_http_event("name", NULL, "data"))
-        es_http_websocket(request, &framer, 1);
-    if (es_http_query(request, "events"))
-        es_http_events(request, &framer, ES_TUPLE(ok, 1));
-    es_http_reply(request, 200, NULL, "text");
+        return;
+    es_http_respond(request, 200, NULL, "text");
 }
 ES_HTTP(web_door, .listener = {.setting = "web"}, ES_ROUTES({"GET /{name}", answers}, {"/", answers}));
 

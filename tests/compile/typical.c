@@ -114,7 +114,7 @@ int64_t client(struct user user)
 
 ES_SQL(database, .address = "shop.db", ES_MIGRATIONS({1, .sql = "CREATE TABLE users (id INTEGER, bio TEXT)"}));
 
-#define reply_json(request, x) es_http_reply((request), 200, "application/json", ES_BINARY(es_sql_to_json(x), "\n"))
+#define reply_json(request, x) es_http_respond((request), 200, "application/json", ES_BINARY(es_sql_to_json(x), "\n"))
 
 void user_put(es_http *request)
 {
@@ -128,7 +128,7 @@ void user_put(es_http *request)
     es_must(es_sql_query(&database, 1000, &rows, "UPDATE users SET bio = $1 RETURNING id", bio));
 #endif
     if (!es_match(rows, ES_LIST(&row)))
-        es_http_refuse(request, 404, "there is no such user");
+        return es_http_error(request, 404, "there is no such user");
 #if MISTAKE == 16 /* a string instead of a term */
     reply_json(request, ES_MAP("user", ES_MAP("id", es_map_get(row, "id"))));
 #else
@@ -142,7 +142,7 @@ void article_get(es_http *request)
 #if MISTAKE == 17 /* a misspelled member in a nested response */
     reply_json(request, ES_MAP("article", ES_MAP("author", ES_MAP("name", author.nmae))));
 #elif MISTAKE == 18 /* a number as the body of a response */
-    es_http_reply(request, 200, "text/plain", author.id);
+    es_http_respond(request, 200, "text/plain", author.id);
 #else
     reply_json(request, ES_MAP("article", ES_MAP("author", ES_MAP("name", author.name))));
 #endif

@@ -64,7 +64,7 @@ static bool is_ready_within(void *endpoint, int64_t time_ms)
 {
     bool is_ready = false;
     es_alt {
-        es_alt_talk(endpoint) is_ready = true;
+        es_alt_conversation(endpoint) is_ready = true;
         es_alt_after(time_ms)
         {
         }
@@ -259,7 +259,7 @@ static void uses_what_is_no_endpoint(es_term call)
     if (es_match(call, 0))
         es_exit(esi_talk_is_peer_gone(not_an_endpoint));
     es_alt {
-        es_alt_talk(not_an_endpoint) return;
+        es_alt_conversation(not_an_endpoint) return;
     }
 }
 

@@ -1,4 +1,7 @@
 /* waits.c - proves that processes which wait for each other are found, and places where many wait. */
+#include "base/alloc.h"
+#include "deadlock/build_graph.h"
+#include "proc/schedule/schedule.h"
 #include "story.h"
 #include <engset/call.h>
 #include <engset/chan.h>
@@ -12,13 +15,30 @@ static bool contains(const char *text, const char *what)
     return strstr(text, what) != NULL;
 }
 
+/* Returns how many processes cannot continue, if only its creator will use an unused end. Describes one cycle. */
+static int64_t count_stuck(char *text, size_t size)
+{
+    char none;
+    struct esi_text out;
+    struct esi_search search = {.graph.resize = esi_realloc, .doubt_max = ESI_DOUBT_UNUSED, .cycles_max = 1};
+    struct esi_cycle *cycle = NULL;
+    esi_text_init(&out, text ?: &none, size ?: 1);
+    esi_enter();
+    const int64_t count = esi_search_all(&search, &cycle);
+    for (uint32_t i = 0; cycle && i < cycle->shown; i++)
+        esi_describe_wait(&out, "", &cycle->waits[i]);
+    esi_cycles_free(&cycle);
+    esi_leave();
+    return count;
+}
+
 /* Yields until `count` processes cannot go on; that is the last answer. */
 static int64_t stuck_after_a_while(int64_t count, char *text, size_t size)
 {
     int64_t stuck = -1;
     for (int i = 0; i < 2000 && stuck != count; i++) {
         es_sleep(1);
-        stuck = es_deadlock(text, size);
+        stuck = count_stuck(text, size);
     }
     return stuck;
 }
@@ -48,7 +68,7 @@ STORY(a_cycle_of_channels_is_found, "")
     es_chan(int) a = es_chan_new(int, 0), b = es_chan_new(int, 0);
     es_barrier barrier = es_barrier_new();
     pair one = {a, b, "one", barrier}, other = {b, a, "other", barrier};
-    EXPECT(es_deadlock(text, sizeof text) == 0 && text[0] == '\0');
+    EXPECT(count_stuck(text, sizeof text) == 0 && text[0] == '\0');
     es_par_barrier(barrier)
     {
         es_branch(takes_both, &one);
@@ -59,7 +79,7 @@ STORY(a_cycle_of_channels_is_found, "")
                contains(text, "other receives at takes_both"));
         break;
     }
-    EXPECT(es_deadlock(text, sizeof text) == 0);
+    EXPECT(count_stuck(text, sizeof text) == 0);
 }
 
 static void asks(es_term to)
@@ -100,7 +120,7 @@ STORY(a_cycle_with_a_call_is_found, "")
     EXPECT(contains(text, "answers receives at answers_too_late") && contains(text, "asks calls "));
     es_send_exit(late, es_am_kill);
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)));
-    EXPECT(es_deadlock(text, sizeof text) == 0);
+    EXPECT(count_stuck(text, sizeof text) == 0);
 }
 
 /* ---- places ---- */
@@ -215,7 +235,7 @@ SIMULATED_STORY(a_cycle_is_stuck_only_if_nothing_else_can_end_a_wait, "")
     static const int64_t stuck[] = {[RECEIVES] = 3, [SENDS] = 3, [CHOOSES] = 3, [HAS_A_WAY_OUT] = 0};
     for (enum how how = RECEIVES; how <= HAS_A_WAY_OUT; how++) {
         es_pid first = ring_of(3, how);
-        EXPECT(es_deadlock(NULL, 0) == stuck[how]);
+        EXPECT(count_stuck(NULL, 0) == stuck[how]);
         break_ring(first);
     }
 }
@@ -223,15 +243,15 @@ SIMULATED_STORY(a_cycle_is_stuck_only_if_nothing_else_can_end_a_wait, "")
 SIMULATED_STORY(any_process_may_serve_a_shared_end, "")
 {
     es_pid first = ring_of(2, RECEIVES);
-    EXPECT(es_chan_share(es_in(ring[0].owned)) == ES_OK && es_deadlock(NULL, 0) == 2);
-    EXPECT(es_chan_share(es_out(ring[0].owned)) == ES_OK && es_deadlock(NULL, 0) == 0);
+    EXPECT(es_chan_share(es_in(ring[0].owned)) == ES_OK && count_stuck(NULL, 0) == 2);
+    EXPECT(es_chan_share(es_out(ring[0].owned)) == ES_OK && count_stuck(NULL, 0) == 0);
     break_ring(first);
 }
 
 SIMULATED_STORY(all_members_of_a_large_cycle_are_counted, "")
 {
     es_pid first = ring_of(RING_MAX, RECEIVES);
-    EXPECT(es_deadlock(NULL, 0) == RING_MAX);
+    EXPECT(count_stuck(NULL, 0) == RING_MAX);
     break_ring(first);
 }
 
@@ -241,13 +261,13 @@ LOGGED_STORY(the_text_has_a_line_for_each_member_and_none_for_a_process_that_wai
     es_pid first = ring_of(3, SENDS);
     es_spawn(asks, first);
     let_all_come_to_rest();
-    EXPECT(es_deadlock(text, sizeof text) == 4 && !contains(text, "asks"));
+    EXPECT(count_stuck(text, sizeof text) == 4 && !contains(text, "asks"));
     EXPECT(text_count(text, "\n") == 3 && text_count(text, " sends at ") == 3);
     es_print(pid, sizeof pid, es_lend(first));
     snprintf(line_end, sizeof line_end, " to %s\n", pid);
     EXPECT(text_count(text, pid) == 2 && text_count(text, line_end) == 1);
     memset(text, 'x', sizeof text);
-    EXPECT(es_deadlock(text, 10) == 4 && strnlen(text, 11) == 9 && text[10] == 'x');
+    EXPECT(es_deadlock_report(text, 10) == 1 && strnlen(text, 11) == 9 && text[10] == 'x');
     break_ring(first);
 }
 

@@ -355,7 +355,7 @@ static void receives_until_the_end(void)
 {
     while (es_chan_recv(c[0], &did[0].value) == ES_OK)
         did[0].received++;
-    did[0].error = esi_chan_recv(c[0], &did[0].value, ES_INFINITY);
+    did[0].error = es_chan_recv(c[0], &did[0].value);
 }
 
 static void set_up_end(void)
@@ -427,7 +427,7 @@ static void gives(void)
 static void is_given(void)
 {
     thing *object = NULL;
-    if (esi_chan_recv(objects, &object, ES_INFINITY) == ES_OK)
+    if (esi_chan_recv_as(objects, &object, ES_INFINITY, sizeof object, NULL) == ES_OK)
         explore_expect(object->number == 7);
     rest();
 }

@@ -1,10 +1,9 @@
-/* known.c - a name or a group that is given to a process while it ends (link/known.h, name.c, group.c): no entry
+/* known.c - a name that is given to a process while it ends (link/known.h, name.c): no entry
  * outlives its process, and no process has two names. */
 #include "explorer.h"
 #include "stage.h"
 
 #include <engset/link.h>
-#include "proc/process/charge.h"
 #include "proc/process/end.h"
 #include "proc/schedule/enter.h"
 
@@ -77,38 +76,6 @@ static void take_left(void)
     es_unregister(left);
 }
 
-/* ------------------------------------------------------------ groups */
-
-/* The first charge adds a page, which has more words than the explorer can follow. */
-static void set_up_groups(void)
-{
-    set_up();
-    esi_memory_charge(giver->id, ESI_CHARGE_GROUPS, 1);
-}
-
-static void set_up_member(void)
-{
-    set_up_groups();
-    explore_expect(es_join(left, pid) == ES_OK);
-}
-
-static void join_right(void)
-{
-    esi_worker_become(stage_worker(1));
-    given[0] = es_join(right, pid);
-}
-
-static void leave_left(void)
-{
-    es_leave(left, pid);
-}
-
-static void no_membership_is_left(void)
-{
-    explore_expect(es_leave(left, pid) == ES_ENOTFOUND);
-    explore_expect(es_leave(right, pid) == ES_ENOTFOUND);
-}
-
 static const struct explore_script scripts[] = {
     {"no name outlives a process that ends while it is given",
      set_up,
@@ -120,16 +87,6 @@ static const struct explore_script scripts[] = {
      set_up_named,
      {end_bearer, take_left},
      NULL,
-     0},
-    {"the node's first membership does not outlive its process",
-     set_up_groups,
-     {end_bearer, join_right},
-     no_membership_is_left,
-     0},
-    {"a process ends while it joins one group and leaves another",
-     set_up_member,
-     {end_bearer, join_right, leave_left},
-     no_membership_is_left,
      0},
 };
 

@@ -32,11 +32,10 @@ def test_variants(build):
 
 
 def test_system_calls(build):
-    """A system call that release 0.2.0 does not list kills the program."""
+    """A system call that the manual does not list kills the program."""
     kill_process = 0x80000000
-    listed = re.sub(r'#.*', '', (faults.HERE / 'system_calls-0.2.txt').read_text()).split()
-    listed += ['faccessat', 'mkdirat', 'ppoll', 'readlinkat', 'renameat', 'unlinkat']  # what the page names for aarch64
-    listed += ['clock_gettime', 'sysinfo']  # that release makes these, too, and works if they are refused
+    page = (faults.HERE.parents[1] / 'docs/reference/surroundings.md').read_text()
+    listed = set(re.findall(r'`(\w+)`', page.partition('\n## System calls')[2].partition('\n## ')[0]))
     known = seccomp.numbers()
     install = seccomp.install(seccomp.filter_of(seccomp.ALLOW, [known[call] for call in listed if call in known], kill_process))
     if build.run('true', before=install).returncode == seccomp.SKIPPED:

@@ -59,12 +59,16 @@ static void stop_get(es_http *request)
     es_receive {
         es_case(expired)
             query(request, "COMMIT");
-        es_after(0)
-            es_http_refuse(request, 500, "the stop has delayed a timer");
+        es_after(0) {
+            es_http_error(request, 500, "the stop has delayed a timer");
+            return;
+        }
     }
     es_receive {
-        es_case(ES_TUPLE(written, &error))
-            es_http_reply(request, 200, "text/plain", error);
+        es_case(ES_TUPLE(written, &error)) {
+            es_http_respond(request, 200, "text/plain", error);
+            return;
+        }
     }
 }
 

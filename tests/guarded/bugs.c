@@ -19,24 +19,6 @@ static APART char *block(size_t size)
     return hide(malloc(size)); /* allocated */
 }
 
-static char *volatile of_the_owner;
-
-static void owner_main(void)
-{
-    of_the_owner = block(10);
-}
-
-static char *released(void)
-{
-    es_ref watch;
-    es_spawn_opt(ES_WITH(.owns_allocations = true, .monitor = &watch), owner_main);
-    es_receive {
-        es_case(ES_TUPLE(es_am_DOWN, watch, ES_ANY, ES_ANY, ES_ANY)) {
-        }
-    }
-    return of_the_owner;
-}
-
 /* Returns a new block whose memory has held a valid pointer. */
 static void *recycled(void)
 {
@@ -165,8 +147,6 @@ BUG(write_behind_alloca, "stack buffer overflow.*past the end of an array of var
 BUG(write_behind_global, "global buffer overflow.*past the end of the global variable `global`, 10 bytes", ((char *)hide(global))[ten] = 1)
 BUG(index_in_struct, "index 10 . object an array of the type 'int .4.'|an index outside its array", struct { int a[4], b[20]; } s; s.a[ten] = 1; hide(&s))
 BUG(read_after_free, "use after free.*1 byte inside a block.*ALLOCATED.*FREED", sink = freed(10)[one])
-BUG(read_after_the_owners_end, "use after free.*allocated by process.*bugs.c.*released by process <.*ES_UNOWNED", sink = *released())
-BUG(free_after_the_owners_end, "double free.*released by process <.*es_disown", free(released()))
 BUG(pointer_that_was_never_set, "sig(segv|bus)", sink = **(char **)recycled())
 BUG(read_after_free_of_large, "use after free.*FREED", sink = freed(1000000)[900000])
 BUG(read_after_free_of_more_than_the_quarantine, "use after free.*FREED", char *memory = aligned_alloc(2 << 20, 64); release(hide(memory)); sink = *memory)
@@ -187,7 +167,7 @@ BUG(realloc_after_free, "double free.*realloc", hide(realloc(freed(10), 20)))
 BUG(free_inside, "invalid free.*16 bytes inside a block", free(block(100) + 16 * one))
 BUG(free_local, "invalid free.*a local variable", LOCAL; free(at))
 BUG(free_global, "invalid free.*`global`", free(hide(global)))
-BUG(free_wild, "invalid free.*no block", free(hide((void *)0x4141414141414140)))
+BUG(free_wild, "invalid free.*not a block", free(hide((void *)0x4141414141414140)))
 BUG(free_owned, "invalid free.*use es_free", free(hide(es_alloc(10))))
 BUG(owned_freed_twice, "double_free.*allocated.*freed", void *memory = es_alloc(10); es_free(hide(memory)); es_free(memory))
 BUG(owned_freed_after_give, "use_after_give.*GIVEN", es_free(given()))

@@ -4,7 +4,8 @@
 #include <pthread.h>
 #include <unistd.h>
 #include "bounds.h"
-#include "owning_story.h"
+#include "expect.h"
+#include "library.h"
 
 enum { KIB = 1 << 10, MIB = 1 << 20 };
 
@@ -45,7 +46,7 @@ static long leak_of(void (*function)(void), const es_spawn_options *options)
 static void allocates_and_crashes(void)
 {
     blocks[0] = realloc(realloc(malloc(10), 5000), 5001);
-    blocks[1] = unnamed_duplicate();
+    blocks[1] = library_duplicate();
     blocks[2] = calloc(2, KIB);
     free(blocks[2]);
     blocks[2] = es_alloc(KIB);
@@ -56,10 +57,9 @@ REAL_STORY(a_crash_reports_the_bytes_that_it_leaves_and_frees_none, 1, "")
 {
     for (int i = 0; i < 2; i++) {
         EXPECT_INT(leak_of(allocates_and_crashes, ES_WITH(.label = "a")), 5001 + 64);
-        EXPECT(!is_released(blocks[0]));
-        EXPECT(!is_released(blocks[1]));
+        EXPECT(!library_is_freed(blocks[0]));
+        EXPECT(!library_is_freed(blocks[1]));
     }
-    EXPECT_INT(leak_of(allocates_and_crashes, ES_WITH(.owns_allocations = true)), 64);
 }
 
 static void *frees(void *block)
@@ -228,7 +228,7 @@ REAL_STORY(only_with_the_option_does_malloc_count_for_the_limit, 1, "")
     expect_limited_exit(allocates_two_mib, true, es_am_killed);
     EXPECT_COMPARE(allocated_count, >, 1000);
     EXPECT_COMPARE(allocated_count, <, 1050);
-    EXPECT(!is_released(blocks[0]));
+    EXPECT(!library_is_freed(blocks[0]));
 }
 
 static void hands_blocks_to_threads(void)
@@ -262,7 +262,7 @@ static void allocates_under_lock(void)
 
 static void allocates_below_library(void)
 {
-    unnamed_call(allocates_two_mib);
+    library_call(allocates_two_mib);
     waits();
 }
 
@@ -285,6 +285,42 @@ static void resizes_and_spins(void)
 REAL_STORY(a_process_that_never_waits_after_exceeding_its_limit_is_killed, 1, "")
 {
     expect_limited_exit(resizes_and_spins, true, es_am_killed);
+}
+
+/* ---- a listener ---- */
+
+static _Atomic(bool) has_exceeded;
+
+static es_answer large_init(int *self, es_term args)
+{
+    (void)self, (void)args;
+    blocks[0] = malloc(2 * MIB);
+    free(blocks[0]);
+    has_exceeded = true;
+    return es_stop(es_am_normal);
+}
+ES_SERVER(large, int, .init = large_init);
+
+#define LIMITED .server = &large, .address = "127.0.0.1:0", .memory_limit_bytes = MIB
+ES_LISTENER(plain_listener, LIMITED);
+ES_LISTENER(counting_listener, LIMITED, .counts_malloc = true);
+
+static bool can_exceed_limit(const es_behaviour *listener)
+{
+    char byte;
+    has_exceeded = false;
+    es_address address = {.length = 0};
+    EXPECT_INT(es_listener_address(es_start(listener, ES_NIL), &address), ES_OK);
+    const int fd = es_connect(&address, ES_INFINITY);
+    EXPECT(fd >= 0);
+    EXPECT(es_read(fd, &byte, 1, ES_INFINITY) <= 0);
+    return has_exceeded;
+}
+
+REAL_STORY(only_with_the_option_does_malloc_count_for_the_limit_of_a_connection, 1, "")
+{
+    EXPECT(can_exceed_limit(&plain_listener));
+    EXPECT(!can_exceed_limit(&counting_listener));
 }
 
 int main(void)

@@ -206,35 +206,6 @@ static APART void *allocate(size_t size)
     return hide(malloc(size)); // NOLINT(clang-analyzer-unix.Malloc): hide() returns its argument
 }
 
-static void owns_and_tells(es_term to)
-{
-    char *block = allocate(10);
-    es_send(to, ES_TUPLE(add, es_bytes(&block, sizeof block)));
-}
-
-static void owns_much(void)
-{
-    for (int i = 0; i < 64; i++)
-        allocate(4000);
-}
-
-/* Only a message in the mailbox points to the result, while so much is released that several searches must run. */
-static APART char *released_long_ago(void)
-{
-    es_ref watch;
-    char *block = NULL;
-    es_spawn_opt(ES_WITH(.owns_allocations = true, .monitor = &watch), owns_and_tells, es_self());
-    await_exit(watch);
-    for (int i = 0; i < 100; i++) {
-        es_spawn_opt(ES_WITH(.owns_allocations = true, .monitor = &watch), owns_much);
-        await_exit(watch);
-    }
-    es_receive
-        es_case(ES_TUPLE(add, &bytes))
-            memcpy(&block, bytes.data, sizeof block);
-    return block;
-}
-
 static APART void *freed(size_t size)
 {
     void *memory = allocate(size);
@@ -288,7 +259,6 @@ BUG(in_a_literal, "STALE", post(ES_TUPLE(add, 1)); TAKE(&term); traffic(); es_se
 BUG(past_the_bytes, "heap buffer overflow.*0 bytes past the end of a message.*ALLOCATED", post(ES_TUPLE(add, "12345678")); es_receive { es_case(ES_TUPLE(add, &bytes)) sink = bytes.data[8]; })
 BUG(far_past_the_bytes, "heap buffer overflow.*31 bytes past the end of a message", post(ES_TUPLE(TEXT, TEXT, TEXT)); es_receive { es_case(ES_TUPLE(ES_ANY, ES_ANY, &bytes)) sink = bytes.data[64 + 31]; })
 BUG(before_the_bytes, "heap buffer overflow.*a message", post(ES_T("text")); es_receive { es_case(&bytes) for (size_t i = 0; i < 100; i++) sink = *(bytes.data - i); })
-BUG(pointer_in_a_message, "use after free.*10 bytes.*released by process", sink = *released_long_ago())
 BUG(freed_binder, "use after free.*write of 8", TAKE(ES_TUPLE(add, (int64_t *)freed(8))))
 // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the bug that it plants
 BUG(freed_binder_of_a_known_size, "use after free.*write of 8", double *gone = malloc(sizeof *gone); free(hide(gone)); TAKE(ES_TUPLE(add, gone)))

@@ -1,7 +1,7 @@
 /* requests.c - what becomes of the blocks that an HTTP request gets from malloc(). */
 #include <engset.h>
 #include <engset/http.h>
-#include "owning_story.h"
+#include "expect.h"
 
 static void *volatile block;
 static es_pid handler;
@@ -21,32 +21,6 @@ static void get(es_pid site, const char *path)
 }
 
 #define SITE .listener = {.address = "127.0.0.1:0"}, .request_ms = ES_INFINITY
-
-/* ---- .owns_in_callbacks ---- */
-
-static void allocates(void)
-{
-    block = malloc(1);
-}
-
-static void allocates_below_library(es_http *request)
-{
-    handler = es_self();
-    unnamed_call(allocates);
-    es_http_respond(request, 204, NULL, "");
-}
-
-#define OWNING SITE, .owns_allocations = true, ES_ROUTES({"/", allocates_below_library})
-ES_HTTP(owning, OWNING);
-ES_HTTP(owning_in_callbacks, OWNING, .owns_in_callbacks = true);
-
-REAL_STORY(only_with_the_option_does_a_request_own_the_blocks_of_its_callbacks, 1, "")
-{
-    get(es_start(&owning, ES_NIL), "/");
-    EXPECT(!is_released(block));
-    get(es_start(&owning_in_callbacks, ES_NIL), "/");
-    EXPECT(is_released(block));
-}
 
 /* ---- the metric of leaks ---- */
 

@@ -11,12 +11,12 @@ ES_SERVER(watcher_server, int, .init = watcher_init);
 
 static void socket_get(es_http *request)
 {
-    es_http_websocket(request, &watcher_server, 0);
+    es_http_respond_websocket(request, &watcher_server, 0);
 }
 
 static void events_get(es_http *request)
 {
-    es_http_events(request, &watcher_server, 0);
+    es_http_respond_events(request, &watcher_server, 0);
 }
 
 static void asset_get(es_http *request)
@@ -27,19 +27,21 @@ static void asset_get(es_http *request)
     es_http_add_header(request, "Content-Disposition", "attachment");
     es_http_add_header(request, "Expires", "Fri, 01 Jan 2100 00:00:00 GMT");
     es_http_set_cookie(request, "seen", "1", 60);
-    es_http_file(request, es_http_query(request, "folder") ?: "public", es_http_query(request, "name"));
+    es_http_respond_file(request, es_http_query(request, "folder") ?: "public",
+                         es_http_query(request, "name"));
 }
 
 static void file_get(es_http *request)
 {
     const bool takes_whole = es_http_query(request, "whole") != NULL;
-    es_http_file(request, "public", takes_whole ? es_http_path(request) : es_http_param(request, "path"));
+    es_http_respond_file(request, "public",
+                         takes_whole ? es_http_path(request) : es_http_param(request, "path"));
 }
 
 static void site_before(es_http *request)
 {
     if (strncmp(es_http_path(request), "/a/private/", strlen("/a/private/")) == 0)
-        es_http_refuse(request, 401, "log in first");
+        es_http_error(request, 401, "log in first");
 }
 
 static void site_after(es_http *request, int status)
@@ -54,21 +56,23 @@ ES_HTTP(with_comma, .listener = {.address = "127.0.0.1:0"},
         .origins = "https://a.example, https://b.example");
 ES_HTTP(with_star, .listener = {.address = "127.0.0.1:0"}, .origins = "https://*.example");
 ES_HTTP(with_host, .listener = {.address = "127.0.0.1:0"}, .origins = "a.example");
-ES_HTTP(unguarded, .listener = {.address = "127.0.0.1:0"}, .owns_allocations = true);
+ES_HTTP(unguarded, .listener = {.address = "127.0.0.1:0"}, .counts_malloc = true);
 
 /* Answers 204 if none of them starts. */
 static void wrong_get(es_http *request)
 {
     const es_behaviour *const sites[] = {&with_slash, &with_comma, &with_star, &with_host};
     for (size_t i = 0; i < sizeof sites / sizeof(const es_behaviour *); i++)
-        if (!es_pid_is_none(es_start(sites[i], 0)))
-            es_http_refuse(request, 409, "%s has started", sites[i]->name);
-    es_http_reply(request, 204, NULL, "");
+        if (!es_pid_is_none(es_start(sites[i], 0))) {
+            es_http_error(request, 409, "%s has started", sites[i]->name);
+            return;
+        }
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void unguarded_get(es_http *request)
 {
-    es_http_reply(request, es_pid_is_none(es_start(&unguarded, 0)) ? 409 : 204, NULL, "");
+    es_http_respond(request, es_pid_is_none(es_start(&unguarded, 0)) ? 409 : 204, NULL, "");
 }
 
 static const es_http_route routes[] = {

@@ -39,7 +39,8 @@ static void cleanup_any(es_http *request)
     EXPECT(got(go));
     es_defer(cleanup_slowly, NULL);
     es_defer(cleanup_receives, NULL);
-    es_http_reply(request, 201, NULL, "secret");
+    es_http_respond(request, 201, NULL, "secret");
+    es_exit(es_am_shutdown);
 }
 
 static void cleanup_last(void *unused)
@@ -70,8 +71,10 @@ static void stuck_any(es_http *request)
     }
     if (is(request, "exit"))
         es_exit(es_am_shutdown);
-    es_http_body(request);
-    es_http_reply(request, 201, NULL, "");
+    es_bin body;
+    if (es_http_try_body(request, &body) == ES_OK)
+        es_http_respond(request, 201, NULL, "");
+    es_exit(es_am_shutdown);
 }
 
 static void poll_get(es_http *request)
@@ -81,8 +84,10 @@ static void poll_get(es_http *request)
     announce();
     for (;;)
         es_receive {
-            es_case(go)
-                es_http_reply(request, 201, NULL, "");
+            es_case(go) {
+                es_http_respond(request, 201, NULL, "");
+                return;
+            }
             es_case(http_closed)
                 es_send(test, http_closed);
         }
@@ -91,25 +96,35 @@ static void poll_get(es_http *request)
 static void rows_get(es_http *request)
 {
     es_http_configure(request, .buffers_writes = true);
-    es_http_begin(request, 200, NULL);
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
     announce();
     EXPECT(got(go));
-    es_http_write(request, "a");
-    es_http_write(request, "b");
+    if (es_http_try_write(request, "a") != ES_OK)
+        return;
+    if (es_http_try_write(request, "b") != ES_OK)
+        return;
     EXPECT(got(go));
-    es_http_write(request, "");
-    es_http_write(request, "c");
+    if (es_http_try_write(request, "") != ES_OK)
+        return;
+    if (es_http_try_write(request, "c") != ES_OK)
+        return;
     EXPECT(got(go));
 }
 
 static void sized_get(es_http *request)
 {
     es_http_add_header(request, "Content-Length", "4");
-    es_http_begin(request, 200, NULL);
-    es_http_write(request, "ab");
-    es_http_write(request, es_http_param(request, "how"));
-    if (is(request, "xy"))
-        es_http_write(request, "z");
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
+    if (es_http_try_write(request, "ab") != ES_OK)
+        return;
+    if (es_http_try_write(request, es_http_param(request, "how")) != ES_OK)
+        return;
+    if (is(request, "xy")) {
+        if (es_http_try_write(request, "z") != ES_OK)
+            return;
+    }
 }
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -166,9 +181,11 @@ ES_SERVER(member, int, .init = member_init, .info = member_info, .terminate = me
 
 static void socket_get(es_http *request)
 {
-    if (is(request, "events"))
-        es_http_events(request, &member, 0);
-    es_http_websocket(request, &member, 0);
+    if (is(request, "events")) {
+        es_http_respond_events(request, &member, 0);
+        return;
+    }
+    es_http_respond_websocket(request, &member, 0);
 }
 
 static const es_http_route routes[] = {

@@ -8,14 +8,19 @@ enum { PIECE_BYTES = 64 << 10, SHORT_MS = 100, LARGE_BYTES = 50000000 };
 
 static void values_write(es_http *request, const char *const *values)
 {
-    for (; *values; values++)
-        es_http_write(request, ES_BINARY(*values, "|"));
+    for (; *values; values++) {
+        if (es_http_try_write(request, ES_BINARY(*values, "|")) != ES_OK)
+            return;
+    }
 }
 
 static void fields_any(es_http *request)
 {
-    const char *const *values = es_http_form_values(request, "a");
-    es_http_begin(request, 200, NULL);
+    const char *const *values;
+    if (es_http_try_form_values(request, "a", &values) != ES_OK)
+        return;
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
     values_write(request, es_http_query_values(request, "a"));
     values_write(request, values);
 }
@@ -24,38 +29,48 @@ static void upload_store(es_http *request, const char *path)
 {
     char piece[PIECE_BYTES];
     const int fd = es_must(es_file_open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600));
-    for (size_t size; (size = es_http_read(request, piece, sizeof piece)) > 0;)
-        es_must(es_file_write(fd, piece, size));
+    for (int64_t size; (size = es_http_try_read(request, piece, sizeof piece)) > 0;)
+        es_must(es_file_write(fd, piece, (size_t)size));
+}
+
+/* Returns the field `a`, or "-". */
+static const char *field_get(es_http *request)
+{
+    const char *value = NULL;
+    return es_http_try_form(request, "a", &value) == ES_OK && value ? value : "-";
 }
 
 /* Responds with a line for each file, and one for the end. Each shows what is known of the field `a`. */
 static void upload_post(es_http *request)
 {
     char text[1000], *to = text;
+    const es_http_upload *file;
     if (es_http_query(request, "whole"))
-        es_http_form(request, "a");
-    for (const es_http_upload *file; (file = es_http_next_upload(request));) {
+        field_get(request);
+    while (es_http_try_next_upload(request, &file) == ES_OK && file) {
         to += snprintf(to, sizeof text / 4, "%s %s %s %s\n", file->name, file->filename, file->type,
-                       es_http_form(request, "a") ?: "-");
+                       field_get(request));
         if (strcmp(file->name, "skipped") != 0)
             upload_store(request, file->filename);
     }
-    snprintf(to, sizeof text / 4, "end %s", es_http_form(request, "a") ?: "-");
-    es_http_reply(request, 200, "text/plain; charset=utf-8", text);
+    snprintf(to, sizeof text / 4, "end %s", field_get(request));
+    es_http_respond(request, 200, "text/plain; charset=utf-8", text);
 }
 
 static void page_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/html; charset=utf-8",
-                  "<form method=post action=/upload enctype=multipart/form-data>"
-                  "<input name=a value=Zürich><input type=file name=f><input type=file name=none></form>");
+    es_http_respond(request, 200, "text/html; charset=utf-8",
+                    "<form method=post action=/upload enctype=multipart/form-data>"
+                    "<input name=a value=Zürich><input type=file name=f><input type=file name=none></form>");
 }
 
 static void body_post(es_http *request)
 {
     es_http_configure(request, .body_bytes_max = 9000000);
-    es_http_body(request);
-    es_http_reply(request, 204, NULL, "");
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void client_get(es_http *request)
@@ -64,41 +79,19 @@ static void client_get(es_http *request)
     const es_address address = es_http_peer(request);
     es_address_print(&address, peer, sizeof peer);
     es_http_set_cookie(request, "a", "b", 1);
-    es_http_reply(request, 200, NULL, ES_BINARY(es_http_scheme(request), " ", peer));
+    es_http_respond(request, 200, NULL, ES_BINARY(es_http_scheme(request), " ", peer));
 }
 
 static void file_get(es_http *request)
 {
     if (es_http_query(request, "type"))
         es_http_add_header(request, "Content-Type", es_http_query(request, "type"));
-    es_http_file(request, ".", es_http_param(request, "name"));
+    es_http_respond_file(request, ".", es_http_param(request, "name"));
 }
 
 static void large_get(es_http *request)
 {
-    es_http_reply(request, 200, NULL, es_bytes(es_alloc(LARGE_BYTES), LARGE_BYTES));
-}
-
-static es_answer raw_init(int *self, es_term args)
-{
-    (void)self, (void)args;
-    es_http_event(NULL, NULL, "a");
-    if (es_connection_flush() != 0 || dprintf(es_connection_fd(), "data: b\n\n") < 0)
-        es_exit(es_am_error);
-    return es_with_timeout(es_ok(), 0);
-}
-
-static es_answer raw_timeout(int *self)
-{
-    (void)self;
-    return es_stop(es_am_normal);
-}
-
-ES_SERVER(raw_server, int, .init = raw_init, .timeout = raw_timeout);
-
-static void raw_get(es_http *request)
-{
-    es_http_events(request, &raw_server, 0);
+    es_http_respond(request, 200, NULL, es_bytes(es_alloc(LARGE_BYTES), LARGE_BYTES));
 }
 
 static void library_hang(void *unused)
@@ -112,7 +105,7 @@ static void blocking_get(es_http *request)
     for (int i = 0; i < 40; i++)
         if (es_blocking(library_hang, &i, sizeof i, es_deadline_in_ms(10)) != ES_ETIMEOUT)
             es_exit(es_am_error);
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void cleanup_fail(void *unused)
@@ -143,7 +136,8 @@ static void fail_get(es_http *request)
         es_sleep(ES_INFINITY);
     }
     es_defer(strcmp(how, "receive") == 0 ? cleanup_receive : cleanup_fail, NULL);
-    es_http_reply(request, 201, NULL, "");
+    es_http_respond(request, 201, NULL, "");
+    es_exit(es_am_shutdown);
 }
 
 static void site_before(es_http *request)
@@ -166,7 +160,6 @@ static const es_http_route routes[] = {
     {"POST /body", body_post},
     {"GET /client", client_get},
     {"GET /files/{name...}", file_get},
-    {"GET /raw", raw_get},
     {"GET /large", large_get},
     {"GET /blocking", blocking_get},
     {"GET /fail/{how}", fail_get},

@@ -30,7 +30,7 @@ struct shared {
 
 static struct shared *shared(void)
 {
-    return es_persistent("shared", sizeof(struct shared));
+    return es_persistent_typed(shared, struct shared);
 }
 
 static int query_number(es_http *request, const char *name)

@@ -37,21 +37,22 @@ ES_SERVER(stream, bool, .init = stream_init, .call = stream_call);
 
 static void socket_get(es_http *request)
 {
-    es_http_websocket(request, &stream, es_am_true);
+    es_http_respond_websocket(request, &stream, es_am_true);
 }
 
 static void events_get(es_http *request)
 {
-    es_http_events(request, &stream, es_am_false);
+    es_http_respond_events(request, &stream, es_am_false);
 }
 
 static int64_t response_ns;
 
 static void chunks_get(es_http *request)
 {
-    es_http_begin(request, 200, NULL);
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
     response_ns = es_now_ns();
-    es_http_write(request, "chunk");
+    (void)!es_http_try_write(request, "chunk");
 }
 
 static void slow_get(es_http *request)

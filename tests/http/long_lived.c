@@ -38,23 +38,27 @@ ES_SERVER(stream, int, .packet = stream_packet, .info = stream_info);
 
 static void socket_get(es_http *request)
 {
-    es_http_websocket(request, &stream, 0);
+    es_http_respond_websocket(request, &stream, 0);
 }
 
 static void events_get(es_http *request)
 {
-    es_http_events(request, &stream, 0);
+    es_http_respond_events(request, &stream, 0);
 }
 
 static void echo_post(es_http *request)
 {
-    es_http_reply(request, 200, NULL, es_http_body(request));
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
+    es_http_respond(request, 200, NULL, body);
 }
 
 static void chunks_get(es_http *request)
 {
-    es_http_begin(request, 200, NULL);
-    es_http_write(request, "chunk");
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
+    (void)!es_http_try_write(request, "chunk");
 }
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .max_queued_bytes = LIMIT_BYTES},

@@ -40,43 +40,47 @@ static void socket_get(es_http *request)
     const char *how = es_http_param(request, "how");
     if (strcmp(how, "late") == 0)
         route_wait();
-    es_http_websocket(request, &member, how);
+    es_http_respond_websocket(request, &member, how);
 }
 
 static void events_get(es_http *request)
 {
-    es_http_events(request, &member, "idle");
+    es_http_respond_events(request, &member, "idle");
 }
 
 static void whole_get(es_http *request)
 {
     route_wait();
-    es_http_reply(request, 201, NULL, "secret");
+    es_http_respond(request, 201, NULL, "secret");
 }
 
 static void parts_get(es_http *request)
 {
-    es_http_begin(request, 201, NULL);
+    if (es_http_try_begin(request, 201, NULL) != ES_OK)
+        return;
     route_wait();
 }
 
 static void late_get(es_http *request)
 {
     route_wait();
-    es_http_begin(request, 201, NULL);
+    (void)!es_http_try_begin(request, 201, NULL);
 }
 
 static void body_post(es_http *request)
 {
-    es_http_reply(request, 200, NULL, es_http_body(request));
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
+    es_http_respond(request, 200, NULL, body);
 }
 
 static void read_post(es_http *request)
 {
     char byte;
-    while (es_http_read(request, &byte, 1) > 0)
+    while (es_http_try_read(request, &byte, 1) > 0)
         continue;
-    es_http_reply(request, 200, NULL, "");
+    es_http_respond(request, 200, NULL, "");
 }
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:0"},

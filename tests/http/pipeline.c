@@ -45,14 +45,14 @@ static es_pid own_connection(void)
 static void echo_any(es_http *request)
 {
     started_count++;
-    es_http_reply(request, 200, NULL, ES_BINARY("<", es_http_param(request, "text"), ">"));
+    es_http_respond(request, 200, NULL, ES_BINARY("<", es_http_param(request, "text"), ">"));
 }
 
 static void filler_get(es_http *request)
 {
     static const char filler[FILLER_BYTES];
     started_count++;
-    es_http_reply(request, 200, NULL, es_bytes(filler, sizeof filler));
+    es_http_respond(request, 200, NULL, es_bytes(filler, sizeof filler));
 }
 
 /* Continues only when the client has received the response before. */
@@ -65,14 +65,14 @@ static void slow_get(es_http *request)
         continue;
     while (strcmp(how, "block") == 0 && sem_wait(&semaphore) != 0)
         continue;
-    es_http_reply(request, 200, NULL, "<slow>");
+    es_http_respond(request, 200, NULL, "<slow>");
 }
 
 static void wait_get(es_http *request)
 {
     es_send(test, ES_TUPLE(began, es_self()));
     EXPECT(got(go));
-    es_http_reply(request, 200, NULL, "<waited>");
+    es_http_respond(request, 200, NULL, "<waited>");
 }
 
 static void kill_get(es_http *request)
@@ -91,25 +91,29 @@ static void crash_get(es_http *request)
 static void writes_get(es_http *request)
 {
     es_send(test, ES_TUPLE(began, write_count));
-    es_http_reply(request, 200, NULL, "<writes>");
+    es_http_respond(request, 200, NULL, "<writes>");
 }
 
 static void poll_get(es_http *request)
 {
     EXPECT_INT(poll(&(struct pollfd){.fd = plain_client, .events = POLLIN}, 1, 0), 1);
     es_send(test, began);
-    es_http_reply(request, 200, NULL, "");
+    es_http_respond(request, 200, NULL, "");
 }
 
 static void stream_get(es_http *request)
 {
-    es_http_begin(request, 200, NULL);
-    es_http_write(request, "<stream>");
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
+    (void)!es_http_try_write(request, "<stream>");
 }
 
 static void body_post(es_http *request)
 {
-    es_http_reply(request, 200, NULL, es_http_body(request));
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
+    es_http_respond(request, 200, NULL, body);
 }
 
 static es_answer member_init(int *self, es_term args)
@@ -128,7 +132,7 @@ ES_SERVER(member, int, .init = member_init, .packet = member_packet);
 
 static void socket_get(es_http *request)
 {
-    es_http_websocket(request, &member, 0);
+    es_http_respond_websocket(request, &member, 0);
 }
 
 #define SITE                                                                                        \

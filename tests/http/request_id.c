@@ -51,7 +51,8 @@ static void identified_get(es_http *request)
 
 static void streaming_get(es_http *request)
 {
-    es_http_begin(request, 200, NULL);
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
     es_send(test, ES_TUPLE(began, es_self()));
     EXPECT(got(began));
     es_http_identify(request);

@@ -100,7 +100,8 @@ SIMULATED_STORY(the_first_response_counts_and_is_sent_when_the_handler_has_retur
 static int64_t responds_and_exits(es_http *request)
 {
     es_http_error(request, 409, "first");
-    es_http_reply(request, 200, NULL, "second");
+    es_http_respond(request, 200, NULL, "second");
+    es_exit(es_am_shutdown);
 }
 
 static int64_t responds_and_crashes(es_http *request)

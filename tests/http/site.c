@@ -46,7 +46,7 @@ static es_answer member_init(member *self, es_term args)
     if (es_match(args, ES_T("fail")))
         return es_stop(boom);
     self->is_websocket = !es_match(args, ES_T("events"));
-    es_must(es_join(room, es_self()));
+    es_must(es_registry_join(room, 0, es_nil()));
     if (es_match(args, ES_T("leave")))
         es_answer_now(es_with_timeout(es_ok(), 300));
     return es_ok();
@@ -126,27 +126,28 @@ ES_SERVER(stayer_server, int, .drain = stayer_drain, .closed = stayer_closed);
 static void socket_get(es_http *request)
 {
     const char *how = es_http_query(request, "how") ?: "";
-    if (strcmp(how, "late") == 0)
-        es_http_body(request);
-    es_http_websocket(request, strcmp(how, "stay") == 0 ? &stayer_server : &member_server, how);
+    if (strcmp(how, "late") == 0 && es_http_try_body(request, &(es_bin){0}) != ES_OK)
+        return;
+    es_http_respond_websocket(request, strcmp(how, "stay") == 0 ? &stayer_server : &member_server, how);
 }
 
 static void events_get(es_http *request)
 {
-    es_http_events(request, &member_server, "events");
+    es_http_respond_events(request, &member_server, "events");
 }
 
 /* Answers with the number of members. */
 static void push_post(es_http *request)
 {
-    es_pid members[100];
     char text[32];
-    const int64_t count = es_members(room, members, 100);
-    const es_bin body = es_http_body(request);
-    for (int64_t i = 0; i < count && body.size > 0; i++)
-        es_send(members[i], ES_TUPLE(push, body));
+    const int64_t count = es_registry_member_count(room, 0);
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
+    if (body.size > 0)
+        es_registry_send(room, 0, ES_TUPLE(push, body));
     snprintf(text, sizeof text, "%d", (int)count);
-    es_http_reply(request, 200, "text/plain", text);
+    es_http_respond(request, 200, "text/plain", text);
 }
 
 /* ---- requests ---- */
@@ -159,12 +160,15 @@ static void version_get(es_http *request)
         es_sleep(ES_INFINITY);
     if (VERSION == 3 && es_http_query(request, "grow"))
         es_free(es_alloc(TOO_MANY_BYTES));
-    es_http_reply(request, 200, "text/plain", VERSION_TEXT);
+    es_http_respond(request, 200, "text/plain", VERSION_TEXT);
 }
 
 static void echo_any(es_http *request)
 {
-    es_http_reply(request, 200, "application/octet-stream", es_http_body(request));
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
+    es_http_respond(request, 200, "application/octet-stream", body);
 }
 
 static void show_any(es_http *request)
@@ -172,52 +176,61 @@ static void show_any(es_http *request)
     char peer[128];
     const es_address address = es_http_peer(request);
     es_address_print(&address, peer, sizeof peer);
-    es_http_reply(request, 200, "text/plain",
-                  ES_BINARY(es_http_method(request), "\n", es_http_path(request), "\n",
-                            es_http_param(request, "one"), "\n", es_http_param(request, "rest"), "\n",
-                            or_null(es_http_param(request, "on")), "\n", or_null(es_http_query(request, "q")),
-                            "\n", es_http_query(request, NULL), "\n",
-                            or_null(es_http_header(request, "x-list")), "\n",
-                            or_null(es_http_cookie(request, "name")), "\n", peer));
+    es_http_respond(request, 200, "text/plain",
+                    ES_BINARY(es_http_method(request), "\n", es_http_path(request), "\n",
+                              es_http_param(request, "one"), "\n", es_http_param(request, "rest"), "\n",
+                              or_null(es_http_param(request, "on")), "\n",
+                              or_null(es_http_query(request, "q")), "\n", es_http_query(request, NULL), "\n",
+                              or_null(es_http_header(request, "x-list")), "\n",
+                              or_null(es_http_cookie(request, "name")), "\n", peer));
 }
 
 static void form_post(es_http *request)
 {
-    es_http_set_cookie(request, "name", or_null(es_http_form(request, "name")), 60);
-    es_http_add_header(request, es_http_form(request, "header") ?: "Location",
-                       or_null(es_http_form(request, "to")));
-    es_http_reply(request, 303, es_http_form(request, "type"), "");
+    const char *name, *header, *to, *type;
+    if (es_http_try_form(request, "name", &name) != ES_OK)
+        return;
+    es_must(es_http_try_form(request, "header", &header));
+    es_must(es_http_try_form(request, "to", &to));
+    es_must(es_http_try_form(request, "type", &type));
+    es_http_set_cookie(request, "name", or_null(name), 60);
+    es_http_add_header(request, header ?: "Location", or_null(to));
+    es_http_respond(request, 303, type, "");
 }
 
 static void host_get(es_http *request)
 {
     es_http_set_cookie(request, "expired", "", -5);
     es_http_set_cookie(request, "session", "", ES_INFINITY);
-    es_http_reply(request, 200, NULL, or_null(es_http_header(request, "host")));
+    es_http_respond(request, 200, NULL, or_null(es_http_header(request, "host")));
 }
 
 static void refuse_get(es_http *request)
 {
-    es_http_refuse(request, 422, "not %s", es_http_query(request, "text"));
+    es_http_error(request, 422, "not %s", es_http_query(request, "text"));
 }
 
 static void fail_get(es_http *request)
 {
     const char *how = es_http_param(request, "how");
     if (es_http_query(request, "late")) {
-        es_http_begin(request, 200, NULL);
-        es_http_write(request, "part");
+        if (es_http_try_begin(request, 200, NULL) != ES_OK)
+            return;
+        if (es_http_try_write(request, "part") != ES_OK)
+            return;
     }
     if (strcmp(how, "abort") == 0)
         abort();
     if (strcmp(how, "hang") == 0)
         es_sleep(ES_INFINITY);
-    if (strcmp(how, "status") == 0)
-        es_http_reply(request, 99, NULL, "");
+    if (strcmp(how, "status") == 0) {
+        es_http_respond(request, 99, NULL, "");
+        return;
+    }
     if (strcmp(how, "memory") == 0)
         es_free(es_alloc(TOO_MANY_BYTES));
     if (strcmp(how, "form") == 0)
-        es_http_form(request, "name");
+        (void)!es_http_try_form(request, "name", &how);
     if (strcmp(how, "socket") == 0)
         es_websocket_text("no");
 }
@@ -225,17 +238,16 @@ static void fail_get(es_http *request)
 /* Waits until a push comes. */
 static void wait_get(es_http *request)
 {
-    es_must(es_join(room, es_self()));
+    es_must(es_registry_join(room, 0, es_nil()));
     es_receive
         es_case(ES_TUPLE(push, ES_ANY))
-            es_http_reply(request, 200, NULL, "pushed");
-    abort();
+            es_http_respond(request, 200, NULL, "pushed");
 }
 
 static void large_get(es_http *request)
 {
     const size_t size = size_param(request);
-    es_http_reply(request, 200, NULL, es_bytes(memset(es_alloc(size), 'x', size), size));
+    es_http_respond(request, 200, NULL, es_bytes(memset(es_alloc(size), 'x', size), size));
 }
 
 static void log_cleanup(const char *path)
@@ -247,10 +259,12 @@ static void download_get(es_http *request)
 {
     char *piece = memset(es_alloc(PIECE_BYTES), 'x', PIECE_BYTES);
     es_defer(log_cleanup, "download");
-    es_http_begin(request, 200, "text/plain");
+    if (es_http_try_begin(request, 200, "text/plain") != ES_OK)
+        return;
     for (size_t left = size_param(request), size; left > 0; left -= size) {
         size = left < PIECE_BYTES ? left : PIECE_BYTES;
-        es_http_write(request, es_bytes(piece, size));
+        if (es_http_try_write(request, es_bytes(piece, size)) != ES_OK)
+            return;
     }
 }
 
@@ -259,40 +273,43 @@ static void upload_post(es_http *request)
     char *piece = es_alloc(PIECE_BYTES);
     size_t total = 0;
     es_defer(log_cleanup, "upload");
-    for (size_t size; (size = es_http_read(request, piece, PIECE_BYTES)) > 0;)
-        total += size;
+    for (int64_t size; (size = es_http_try_read(request, piece, PIECE_BYTES)) > 0;)
+        total += (size_t)size;
     snprintf(piece, PIECE_BYTES, "%zu", total);
-    es_http_reply(request, 200, NULL, piece);
+    es_http_respond(request, 200, NULL, piece);
 }
 
 static void mirror_post(es_http *request)
 {
     char piece[100];
-    es_http_begin(request, 200, NULL);
-    for (size_t size; (size = es_http_read(request, piece, sizeof piece)) > 0;)
-        es_http_write(request, es_bytes(piece, size));
+    if (es_http_try_begin(request, 200, NULL) != ES_OK)
+        return;
+    for (int64_t size; (size = es_http_try_read(request, piece, sizeof piece)) > 0;) {
+        if (es_http_try_write(request, es_bytes(piece, (size_t)size)) != ES_OK)
+            return;
+    }
 }
 
 static void file_get(es_http *request)
 {
-    es_http_file(request, "public", es_http_param(request, "path"));
+    es_http_respond_file(request, "public", es_http_param(request, "path"));
 }
 
 static void metrics_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/plain", es_metrics_text());
+    es_http_respond(request, 200, "text/plain", es_metrics_text());
 }
 
 static void site_before(es_http *request)
 {
     if (es_http_header(request, "X-Stranger"))
-        es_http_refuse(request, 401, "who are you?");
+        es_http_error(request, 401, "who are you?");
 }
 
 static void site_after(es_http *request, int status)
 {
     if (status == 200 && es_http_header(request, "X-Regret"))
-        es_http_refuse(request, 409, "not after all");
+        es_http_error(request, 409, "not after all");
 }
 
 static bool site_probe(void)
@@ -348,10 +365,12 @@ ES_HTTP(secure, .routes = routes, .request_ms = 600000,
 static void secure_post(es_http *request)
 {
 #if HAS_TLS
-    if (es_pid_is_none(es_start(&secure, 0)))
-        es_http_refuse(request, 500, "%s", es_last_detail());
+    if (es_pid_is_none(es_start(&secure, 0))) {
+        es_http_error(request, 500, "%s", es_last_detail());
+        return;
+    }
 #endif
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY},

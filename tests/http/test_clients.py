@@ -94,9 +94,9 @@ class Origins(SiteCase):
         self.assertEqual(self.ask('/wrong').data, b'')
         self.await_log('.origins must have the form')
 
-    def test_a_plain_program_says_that_it_cannot_own_allocations(self):
+    def test_a_plain_program_says_that_it_cannot_count_malloc(self):
         self.assertEqual(self.ask('/unguarded').status, 204)
-        self.await_log('will respond to every request with 503: .owns_allocations needs libengset-guarded')
+        self.await_log('will respond to every request with 503: .counts_malloc needs libengset-guarded')
 
 
 class Stops(SiteCase):

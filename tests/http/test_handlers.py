@@ -185,9 +185,6 @@ class Requests(Case):
         for how, finding in ('hang', 'timed out'), ('exit', 'failed'):
             self.soon(lambda: self.ask(f'/fail/{how}') and f'GET /fail/{{how}} has {finding}' in self.engset('doctor', 'site', '--json', status=None))
 
-    def test_a_server_of_events_may_write_to_its_descriptor(self):
-        self.assertEqual(self.ask('/raw').data, b'data: a\n\ndata: b\n\n')
-
     def test_the_access_log_has_what_was_sent(self):
         with open(self.home / 'sparse', 'wb') as file:
             file.truncate(50_000_000)

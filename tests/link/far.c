@@ -437,7 +437,6 @@ ALONE(a_pid_of_another_node_is_not_taken_for_the_local_process_with_its_number)
         EXPECT(!es_is_alive(far));
         EXPECT(!es_process_info(far, &info));
         EXPECT(es_register(a_name, far) == ES_ENOPROC);
-        EXPECT(es_join(a_name, far) == ES_EINVAL);
         EXPECT(es_set_group_leader(far, locals[i]) == ES_EINVAL);
         EXPECT(es_set_group_leader(locals[i], far) == ES_EINVAL);
         EXPECT(es_unlink(far) == ES_OK && info_of(es_self()).links == 1);

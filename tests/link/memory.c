@@ -1,6 +1,7 @@
 /* memory.c - proves that links, monitors, aliases, names, groups and timers survive any single failed
  * allocation: each call fails as its header says, or ends its caller with system_limit, and leaves nothing
  * half done. The sanitizers report leaks. */
+#include <engset/registry.h>
 #include "story.h"
 #include "base/fail.h"
 #include "link/reason.h"
@@ -52,7 +53,7 @@ static void sweep(void)
         es_info info;
         EXPECT(es_process_info(other, &info) && info.monitored_by == 0 && info.links == 0);
         EXPECT(es_pid_is_none(es_whereis(a_name)));
-        EXPECT(es_members(a_group, NULL, 0) == 0);
+        EXPECT(es_registry_member_count(a_group, 0) == 0);
         es_send_exit(other, es_am_kill);
         if (!EXPECT(fails_at < 100))
             return;
@@ -80,8 +81,8 @@ static void makes_aliases(es_pid other)
 
 static void names_and_joins(es_pid other)
 {
-    if (error_of(es_register(a_name, es_self())) == ES_OK && error_of(es_join(a_group, es_self())) == ES_OK)
-        error_of(es_join(a_group, es_self()));
+    if (error_of(es_register(a_name, es_self())) == ES_OK)
+        error_of(es_registry_join(a_group, 0, 0));
     (void)other;
 }
 

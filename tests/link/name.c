@@ -1,4 +1,4 @@
-/* name.c - proves names and groups: the cases REG-01 to REG-11, GRP-01 and GRP-02. */
+/* name.c - proves names: the cases REG-01 to REG-11. */
 #include <unistd.h>
 #include "proc/node/hooks.h"
 #include "story.h"
@@ -183,56 +183,10 @@ REAL_STORY(a_list_of_names_has_only_names_that_were_in_use, rounds(100000), "REG
     }
 }
 
-/* ---------------------------------------------------------------- groups */
-
-STORY(a_process_that_joined_twice_and_left_once_is_still_a_member, "GRP-01")
-{
-    es_pid pids[4];
-    EXPECT(es_members(n1, pids, 4) == 0);
-    EXPECT(es_join(n1, es_self()) == ES_OK);
-    EXPECT(es_join(n1, es_self()) == ES_OK);
-    EXPECT(es_members(n1, pids, 4) == 2 && es_pid_equal(pids[0], es_self()) &&
-           es_pid_equal(pids[1], es_self()));
-    pids[1] = ES_NO_PID;
-    /* The array has room for exactly these. */
-    EXPECT(es_members(n1, pids, 2) == 2 && es_pid_equal(pids[1], es_self()));
-    EXPECT(es_members(n1, pids, 1) == 2);
-    EXPECT(es_leave(n1, es_self()) == ES_OK);
-    EXPECT(es_members(n1, pids, 4) == 1 && es_pid_equal(pids[0], es_self()));
-    EXPECT(es_leave(n1, es_self()) == ES_OK);
-    EXPECT(es_leave(n1, es_self()) == ES_ENOTFOUND);
-    EXPECT(es_members(n1, pids, 4) == 0);
-}
-
-STORY(a_member_that_ends_leaves_by_itself, "GRP-02")
-{
-    es_pid pids[4];
-    es_pid p = es_spawn(waits), q = es_spawn(waits);
-    EXPECT(es_join(n1, p) == ES_OK && es_join(n2, p) == ES_OK && es_join(n1, q) == ES_OK &&
-           es_join(n1, p) == ES_OK);
-    EXPECT(es_members(n1, pids, 4) == 3);
-    es_send_exit(p, es_am_kill);
-    wait_for_end(p);
-    EXPECT(es_members(n1, pids, 4) == 1 && es_pid_equal(pids[0], q));
-    EXPECT(es_members(n2, pids, 4) == 0);
-    EXPECT(es_join(n1, p) == ES_ENOPROC);
-    EXPECT(es_leave(n1, p) == ES_ENOTFOUND);
-}
-
-STORY(a_pid_of_another_node_does_not_leave_for_a_local_member, "")
-{
-    es_pid member, remote = es_self();
-    remote.node = 1;
-    EXPECT(es_join(n1, es_self()) == ES_OK);
-    EXPECT(es_leave(n1, remote) == ES_ENOTFOUND);
-    EXPECT(es_members(n1, &member, 1) == 1 && es_pid_equal(member, es_self()));
-}
-
-STORY(a_process_that_is_ending_can_neither_get_a_name_nor_join, "REG-01 GRP-02")
+STORY(a_process_that_is_ending_gets_no_name_and_no_timer, "REG-01")
 {
     for (int i = 0; i < 5; i++) {
         es_pid p = es_spawn(waits);
-        EXPECT(es_join(n2, p) == ES_OK);
         for (int message = 0; message < 6000; message++)
             es_send(
                 p,
@@ -241,54 +195,11 @@ STORY(a_process_that_is_ending_can_neither_get_a_name_nor_join, "REG-01 GRP-02")
         es_ref ref = es_monitor(p);
         es_send_exit(p, es_am_kill);
         EXPECT(got_down(ref, p, es_am_killed));
-        EXPECT(es_join(n2, p) == ES_ENOPROC);
         EXPECT(es_register(n1, p) == ES_ENOPROC);
         es_ref timer = es_start_timer(3600000, p, done);
         EXPECT(es_read_timer(timer) == ES_ENOTFOUND);
-        EXPECT(es_members(n2, NULL, 0) == 0);
         EXPECT(es_pid_is_none(es_whereis(n1)));
     }
-}
-
-enum { RACERS = 8 };
-static _Atomic(long) joined_alive, joined_dead;
-
-/* Lets processes join that are about to end, at all distances from their end. The yields let the other
- * scheduler steal. */
-static void joins_ending_processes(es_term argument)
-{
-    es_pid parent;
-    EXPECT(es_match(argument, &parent));
-    for (long i = rounds(1000000) / RACERS; i > 0; i--) {
-        es_pid p = es_spawn(returns);
-        for (long yields = i % 4; yields > 0; yields--)
-            es_yield();
-        for (volatile long spin = 0; spin < i % 400; spin++) {
-        }
-        es_err error = es_join(n1, p);
-        EXPECT(error == ES_OK || error == ES_ENOPROC);
-        joined_alive += error == ES_OK;
-        joined_dead += error == ES_ENOPROC;
-        wait_for_end(p);
-        EXPECT(es_leave(n1, p) == ES_ENOTFOUND);
-    }
-    es_send(parent, done);
-}
-
-static void joins_what_ends(void)
-{
-    joined_alive = joined_dead = 0;
-    for (int i = 0; i < RACERS; i++)
-        es_spawn(joins_ending_processes, es_lend(es_self()));
-    for (int i = 0; i < RACERS; i++)
-        EXPECT(got(done));
-    EXPECT(es_members(n1, NULL, 0) == 0);
-    EXPECT(joined_alive > 0 && joined_dead > 0); /* otherwise there was no race */
-}
-
-CASE(joining_a_process_that_ends_leaves_nothing_behind, rounds(1000000), "GRP-02")
-{
-    play_real(joins_what_ends);
 }
 
 int main(void)
@@ -306,11 +217,7 @@ int main(void)
         cmocka_unit_test(a_name_given_by_another_goes_with_its_holder),
         cmocka_unit_test(of_two_that_want_a_name_one_gets_it),
         cmocka_unit_test(a_list_of_names_has_only_names_that_were_in_use),
-        cmocka_unit_test(a_process_that_joined_twice_and_left_once_is_still_a_member),
-        cmocka_unit_test(a_member_that_ends_leaves_by_itself),
-        cmocka_unit_test(a_pid_of_another_node_does_not_leave_for_a_local_member),
-        cmocka_unit_test(a_process_that_is_ending_can_neither_get_a_name_nor_join),
-        cmocka_unit_test(joining_a_process_that_ends_leaves_nothing_behind),
+        cmocka_unit_test(a_process_that_is_ending_gets_no_name_and_no_timer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

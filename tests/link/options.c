@@ -248,33 +248,6 @@ SHORT_STORY(a_spawn_under_a_taken_name_leaves_no_link_monitor_or_process)
     EXPECT(es_processes(NULL, 0) == 1 && es_pid_equal(es_whereis(n1), es_self()) && is_quiet());
 }
 
-SHORT_STORY(a_list_of_members_is_cut_at_its_room_and_has_one_group)
-{
-    es_pid self = es_self(), p = es_spawn(waits), other = es_spawn(waits);
-    EXPECT(es_join(n1, other) == ES_OK && es_join(n3, other) == ES_OK);
-    EXPECT(es_join(n2, self) == ES_OK && es_join(n2, p) == ES_OK && es_join(n2, self) == ES_OK);
-    for (int max = 0; max <= 3; max++) {
-        es_pid listed[4] = {{0}};
-        EXPECT(es_members(n2, listed, max) == 3 && es_pid_is_none(listed[max]));
-        for (int i = 0; i < max; i++)
-            EXPECT(es_pid_equal(listed[i], self) || es_pid_equal(listed[i], p));
-    }
-    EXPECT(es_leave(n2, other) == ES_ENOTFOUND);
-}
-
-SHORT_STORY(a_process_that_ends_leaves_all_its_groups_and_no_other_process_does)
-{
-    const es_atom groups[] = {n1, n2, n3};
-    es_pid pids[] = {es_spawn(waits), es_spawn(waits), es_spawn(waits)};
-    for (int i = 0; i < 9; i++)
-        EXPECT(es_join(groups[i % 3], pids[i / 3]) == ES_OK);
-    es_send_exit(pids[1], r);
-    wait_for_end(pids[1]);
-    for (int i = 0; i < 3; i++)
-        EXPECT(es_members(groups[i], NULL, 0) == 2 && es_leave(groups[i], pids[1]) == ES_ENOTFOUND);
-    EXPECT(es_join(n1, ES_NO_PID) == ES_ENOPROC && es_join((es_atom){0}, pids[0]) == ES_EINVAL);
-}
-
 /* ---- timers ---- */
 
 /* The clock is read before and after, so the bounds hold however long a call takes. */

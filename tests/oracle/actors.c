@@ -182,7 +182,7 @@ static es_answer with(es_answer answer, es_term then)
         return es_with_timeout(answer, time_ms);
     if (es_match(then, ES_TUPLE(continue_word, &what)))
         return es_with_continue(answer, what);
-    return es_with_hibernate(answer);
+    return answer; /* hibernate: a waiting server never has a stack */
 }
 
 static es_answer answer_of(es_term word)

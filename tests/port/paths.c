@@ -226,7 +226,7 @@ REAL_STORY(pipes_and_pairs_are_not_inherited_and_a_pipe_is_no_socket, 1, "")
     for (int i = 0; i < 4; i++)
         EXPECT(fcntl(fds[i], F_GETFD) == FD_CLOEXEC);
     EXPECT(es_local_address(fds[0], &at) == ES_EOS && es_peer_address(fds[0], &at) == ES_EOS);
-    EXPECT(es_udp_local(fds[0], &at) == ES_EOS && es_shutdown(fds[1], SHUT_WR) == ES_EOS);
+    EXPECT(es_shutdown(fds[1], SHUT_WR) == ES_EOS);
     EXPECT(es_shutdown(fds[2], SHUT_RD) == ES_OK && es_write(fds[2], "x", 1, 0) == 1);
     EXPECT(es_write(fds[3], "x", 1, 0) == ES_ECLOSED);
 }

@@ -94,7 +94,7 @@ static void sends_many(es_term argument)
     int64_t count = 0;
     es_address to;
     EXPECT(es_match(argument, ES_TUPLE(&parent, &fd, &count)));
-    EXPECT(es_udp_local(fd, &to) == ES_OK);
+    EXPECT(es_local_address(fd, &to) == ES_OK);
     for (int64_t i = 0; i < count; i++)
         EXPECT(es_sendto(fd, &i, sizeof i, &to, in_ms(20000)) == sizeof i);
     es_send(parent, sent);
@@ -260,7 +260,7 @@ STORY(a_socket_is_closed_when_its_owner_ends_and_a_process_that_waits_is_told, "
         int fd = -1;
         es_pid owner = es_spawn(owns_a_socket, ES_TUPLE(es_self(), i));
         EXPECT(got(ES_TUPLE(sent, &fd)));
-        EXPECT(es_udp_local(fd, &where) == ES_OK);
+        EXPECT(es_local_address(fd, &where) == ES_OK);
         es_pid waiting = receiver(fd);
         es_send(owner, go);
         EXPECT(got(ES_TUPLE(received, waiting, ES_ECLOSED, ES_ANY)));

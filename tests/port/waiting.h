@@ -40,7 +40,7 @@ static inline int open_any(es_address *out)
     es_address any = parsed("127.0.0.1:0");
     int64_t fd = es_udp_open(&any);
     EXPECT(fd >= 0);
-    EXPECT(es_udp_local((int)fd, out) == ES_OK);
+    EXPECT(es_local_address((int)fd, out) == ES_OK);
     return (int)fd;
 }
 

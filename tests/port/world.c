@@ -64,7 +64,7 @@ static void client(es_term argument)
         EXPECT(count < 10 || memcmp(buffer, "0123456789", 10) == 0);
     }
     int64_t udp = es_udp_open(&mine);
-    if (udp >= 0 && es_udp_local((int)udp, &mine) == ES_OK) {
+    if (udp >= 0 && es_local_address((int)udp, &mine) == ES_OK) {
         WELL(es_sendto((int)udp, "datagram", 8, &mine, in_ms(1000)) == 8);
         int64_t count = es_recvfrom((int)udp, buffer, sizeof buffer, NULL, in_ms(1000));
         WELL(count == 8);

@@ -2,10 +2,8 @@
 import pathlib
 import re
 
-from releases import number
-
 CASES = pathlib.Path(__file__).resolve().parent / 'cases'
-KEYS = {'Changed', 'Since', 'Only', 'Packages', 'Builds', 'Upgrade', 'Needs', 'Logged', 'Not logged'}
+KEYS = {'Packages', 'Builds', 'Upgrade', 'Needs', 'Logged', 'Not logged'}
 
 
 class Case:
@@ -20,9 +18,6 @@ class Case:
 
     def get(self, key, default=None):
         return next(iter(self.all(key)), default)
-
-    def works_with(self, version):
-        return self.get('Only', version) == version and number(self.get('Since', '0')) <= number(version)
 
 
 def read_all():

@@ -1,6 +1,6 @@
-"""releases.py - finds the releases in CHANGELOG.md, and installs one from git.
+"""releases.py - installs the last release from git. CHANGELOG.md names its commit.
 
-ES_RELEASES_DIR names a directory of installations to use instead: DIR/0.5.0, with the libraries in lib/."""
+ES_RELEASE_PREFIX names an installation of it to use instead, with the libraries in lib/."""
 import fcntl
 import os
 import pathlib
@@ -15,43 +15,31 @@ import os_process
 import runner
 
 BUILD_S = 3000
-FIRST_WITH_STABLE_ABI = '0.4.0'
+VERSION, COMMIT = re.search(r'^## ([\d.]+)\n\nCommit `(\w+)`', (ROOT / 'CHANGELOG.md').read_text(), re.M).groups()
 
 
-def number(version):
-    return tuple(map(int, version.split('.')))
-
-
-def commits():
-    """{version: commit} of the releases whose binaries must still run, the newest first."""
-    text = (ROOT / 'CHANGELOG.md').read_text() + (ROOT / 'docs/old-releases.md').read_text()
-    found = re.findall(r'^## ([\d.]+)\n\nCommit `(\w+)`', text, re.M)
-    return {version: commit for version, commit in found if number(version) >= number(FIRST_WITH_STABLE_ABI)}
-
-
-def extract(version, directory, *paths):
+def extract(directory, *paths):
     """Writes the release's files. Skips the test without the history."""
     runner.need('git')
-    commit = commits()[version]
     with tempfile.NamedTemporaryFile() as archive:
-        if os_process.run('git', '-C', ROOT, 'archive', '-o', archive.name, commit, *paths, status=None).returncode:
-            runner.skip(f'the commit {commit} is not here')
+        if os_process.run('git', '-C', ROOT, 'archive', '-o', archive.name, COMMIT, *paths, status=None).returncode:
+            runner.skip(f'the commit {COMMIT} is not here')
         directory.mkdir(parents=True, exist_ok=True)
         os_process.run('tar', '-xf', archive.name, cwd=directory)
 
 
-def install(version, build, buildtype='plain'):
+def install(build, buildtype='plain'):
     """Returns the prefix. The libraries and the command are built once for a build directory, by default without optimization."""
-    if given := os.environ.get('ES_RELEASES_DIR'):
-        return pathlib.Path(given, version).resolve(strict=True)
-    prefix = build / 'releases' / (version if buildtype == 'plain' else f'{version}-{buildtype}')
+    if given := os.environ.get('ES_RELEASE_PREFIX'):
+        return pathlib.Path(given).resolve(strict=True)
+    prefix = build / 'releases' / (VERSION if buildtype == 'plain' else f'{VERSION}-{buildtype}')
     work = prefix.with_name(f'{prefix.name}.work')
     prefix.parent.mkdir(exist_ok=True)
     with open(prefix.with_name(f'{prefix.name}.lock'), 'w') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (prefix / 'complete').exists():
             shutil.rmtree(work, ignore_errors=True)
-            extract(version, work)
+            extract(work)
             os_process.run('meson', 'setup', 'build', f'--buildtype={buildtype}', '-Dc_args=-w', '-Dlibdir=lib', f'--prefix={prefix}',
                            '-Dtests=disabled', '-Dexamples=disabled', '-Dhouse=disabled', cwd=work, timeout=BUILD_S)
             os_process.run('meson', 'install', '-C', 'build', cwd=work, timeout=BUILD_S)
@@ -70,6 +58,15 @@ class Engset:
     @classmethod
     def installed(cls, prefix):
         return cls(prefix / 'bin/engset', prefix / 'lib/pkgconfig', [prefix / 'lib'])
+
+    @classmethod
+    def installed_from(cls, build, directory):
+        """Installs a build directory below `directory`, and makes its pkg-config files point there."""
+        os_process.run('meson', 'install', '-C', build, '--no-rebuild', '--quiet', '--destdir', directory, timeout=BUILD_S)
+        packages = next(directory.rglob('engset.pc')).parent
+        for file in packages.glob('*.pc'):
+            file.write_text(file.read_text().replace('prefix=/', f'prefix={directory}/', 1))
+        return cls(next(directory.rglob('bin/engset')), packages, [packages.parent])
 
     @classmethod
     def built(cls, build):

@@ -1,15 +1,14 @@
 #!/usr/bin/env python3
-"""test_projects.py BUILD TEMPLATE... - a project from `engset new` of an earlier release passes its tests with this build.
+"""test_projects.py BUILD TEMPLATE - a project that the last release has made, compiled and run starts on this build.
 
-Then it adopts the installed rules and the library's handlers, as docs/how-to/web-service.md describes, and upgrades while it runs."""
+After the command in CHANGELOG.md it passes its own tests. The running node then upgrades to it, and rolls back."""
 import http.client
-import os
 import pathlib
 import re
-import runpy
 import shutil
+import signal
+import socket
 import sys
-import tempfile
 
 import releases  # it sets the path of the next modules
 import nodes
@@ -17,90 +16,113 @@ import os_process
 import runner
 from ports import is_listening, reserve_port
 
-TODAY = releases.Engset.built(pathlib.Path(sys.argv[1]).resolve())
-VERSIONS = '0.6.0', '0.7.0'
+BUILD, TEMPLATE = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2]
 LIMIT_S = 900
-PROXY_ID = 'an-ID-from-the-proxy'
+# What the last release stores, and the request that finds it again.
+WRITES = {
+    'http': ('POST', '/items', '{"name": "tea", "price": 3}', '/items'),
+    'entities': ('PUT', '/orders/a', '{"item": "tea", "cents": 300}', '/orders/a'),
+}
 
 
-def generate(source, template, directory):
-    """Writes what that release's `engset new my_app` writes. Its own script lists the files, so the release need not be built."""
-    script = runpy.run_path(source / 'src/cli/new/embed.py')
-    for path, parts in script['TEMPLATES'][template].items():
-        (directory / path).parent.mkdir(parents=True, exist_ok=True)
-        (directory / path).write_bytes(b'\n'.join((script['FOLDER'] / part).read_bytes() for part in parts))
+def changelog_command():
+    section = (releases.ROOT / 'CHANGELOG.md').read_text().split(f'\n### Upgrade from {releases.VERSION}\n')[1]
+    return re.search(r'^```sh\n(sed .*?)^```', section, re.S | re.M)[1]
 
 
-class Project:
-    def __init__(self, source, template, home):
-        self.template, self.directory, self.port = template, home / 'project', reserve_port()
-        generate(source, template, self.directory)
-        self.routes = self.directory / 'src/routes.c'
-        self.env = nodes.environment_of(home) | TODAY.env | {'PATH': f'{TODAY.command.parent}:{os.environ["PATH"]}', 'CFLAGS': '-g'}
+class Project(nodes.NodeCase):
+    patience_s = LIMIT_S
 
-    def run(self, *command):
-        return os_process.output(*command, cwd=self.directory, env=self.env, timeout=LIMIT_S)
+    def setUp(self):
+        super().setUp()
+        self.release = releases.Engset.installed(releases.install(BUILD))
+        self.today = releases.Engset.installed_from(BUILD, self.home / 'today')
+        self.directory, self.port, self.plain_env = self.home / 'my_app', reserve_port(), self.env
+        self.versions = ('0.1.0', '0.2.0') if TEMPLATE == 'elixir' else ('1', '2')
 
-    def test_and_release(self):
-        assert 'passed' in self.run('make', 'test', 'release', 'SEEDS=1')
+    def use(self, engset):
+        self.ENGSET = engset.command
+        self.env = self.plain_env | engset.env | {'PATH': f'{engset.command.parent}:{self.plain_env["PATH"]}', 'CFLAGS': '-g'}
 
-    def adopt(self):
-        self.run('engset', 'new', '../my_app', '--template', self.template)
-        shutil.copy(self.directory / '../my_app/Makefile', self.directory)
-        if not self.routes.exists():
+    def shell(self, command):
+        return os_process.output('sh', '-ec', command, cwd=self.directory, env=self.env, timeout=LIMIT_S)
+
+    def add_version(self, version):
+        if TEMPLATE != 'elixir':
+            self.shell(f'make release VERSION={version}')
             return
-        (self.directory / 'src/request_id.c').unlink(missing_ok=True)
-        text = re.sub(r'\.before = request_identify,', '', self.routes.read_text())
-        text = re.sub(r'^static void (live|metrics)_get\(.*?^}\n', '', text, flags=re.S | re.M)
-        text = re.sub(r'\b(live|metrics)_get\b', r'es_http_\1', text)
-        self.routes.write_text(text.replace('ES_HTTP(web,', 'ES_HTTP(web, .before = es_http_identify,'))
+        self.shell(f'sed -i \'s/version: ".*"/version: "{version}"/\' mix.exs; mix compile')
+        built, = self.directory.glob(f'_build/dev/lib/my_app/priv/**/{version}/SHA256SUMS')
+        shutil.copytree(built.parent, self.directory / 'build/release' / version)
 
-    def check_requests(self, client, is_adopted):
-        """`client` stays connected, since it cannot reopen its connection."""
-        for path, status in ('/live', 204), ('/metrics', 200):
-            client.request('GET', path, headers={'X-Request-Id': PROXY_ID})
-            response = client.getresponse()
-            response.read()
-            assert response.status == status, (path, response.status)
-            assert (response.headers['X-Request-Id'] == PROXY_ID) == is_adopted, response.headers
-
-    def check(self):
-        self.test_and_release()
-        self.adopt()
-        self.test_and_release()
-        settings = [] if self.template == 'server' else ['--set', f'my_app.listen={self.port}']
-        if self.template in ('http', 'entities'):
+    def start(self, engset):
+        settings = ['--set', f'my_app.listen={self.port}'] if TEMPLATE not in ('server', 'elixir') else []
+        if TEMPLATE in WRITES:
             settings += ['--set', f'my_app.request_ms={LIMIT_S * 1000}']
-        with os_process.Child(TODAY.command, 'run', 'build/release', '--version', 1, '--name', 'my_app', *settings,
-                              cwd=self.directory, env=self.env, log=True) as node:
-            node.soon(lambda: 'takes commands' in node.log() and (self.directory / 'build/release/record').exists())
-            client = http.client.HTTPConnection('127.0.0.1', self.port, LIMIT_S)
-            client.auto_open = False
-            if self.routes.exists():
-                node.soon(lambda: is_listening(self.port))
-                client.connect()
-                self.check_requests(client, False)
-            for subcommand, version in ('upgrade', 2), ('rollback', 1):
-                output = self.run('engset', subcommand, 'my_app', 2)
-                assert f'version {version} runs' in output, output
-                if self.routes.exists():
-                    self.check_requests(client, version == 2)
-            client.close()
+        node = self.run_release('build/release', '--name', 'my_app', *settings, version=self.versions[0], cwd=self.directory)
+        if settings:
+            node.soon(lambda: is_listening(self.port))
+        loaded = set(re.findall(r'/\S*/libengset[-a-z]*\.so\S*', pathlib.Path(f'/proc/{node.pid}/maps').read_text()))
+        self.assertLessEqual({pathlib.Path(file).parent for file in loaded}, set(engset.libraries))
+        return node
 
+    def connect(self):
+        """The client stays connected, since it cannot reopen its connection."""
+        if TEMPLATE in ('server', 'elixir'):
+            return None
+        if TEMPLATE == 'tcp':
+            return self.enterContext(socket.create_connection(('127.0.0.1', self.port), LIMIT_S).makefile('rw'))
+        client = http.client.HTTPConnection('127.0.0.1', self.port, LIMIT_S)
+        self.addCleanup(client.close)
+        client.auto_open = False
+        client.connect()
+        return client
 
-def main():
-    runner.need('make', 'pkg-config')
-    if not TODAY.flags(['jansson', *(['libcurl'] if 'entities' in sys.argv else [])]):
-        runner.skip('a library of the templates is not installed')
-    os.umask(0o022)
-    for version in VERSIONS:
-        with tempfile.TemporaryDirectory() as name:
-            source = pathlib.Path(name, 'source')
-            releases.extract(version, source, 'src/cli/new')
-            for template in sys.argv[2:]:
-                print(f'the template {template} of {version}', flush=True)
-                Project(source, template, pathlib.Path(tempfile.mkdtemp(dir=name))).check()
+    def request(self, client, method, path, body=None):
+        client.request(method, path, body)
+        response = client.getresponse()
+        text = response.read().decode()
+        self.assertLess(response.status, 300, text + self.log())
+        return text
+
+    def check_service(self, client, count):
+        """A counter gets one more, and then has `count`."""
+        if TEMPLATE in ('server', 'elixir'):
+            self.assertRegex(self.engset('call', 'my_app', 'counter', '{add, 1}'), rf'\b{count}\b')
+        elif TEMPLATE == 'tcp':
+            print('ADD 1', file=client, flush=True)
+            self.assertEqual(client.readline().strip(), f'OK {count}')
+        elif TEMPLATE in WRITES:
+            self.assertIn('tea', self.request(client, 'GET', WRITES[TEMPLATE][3]))
+        else:
+            self.assertIn('<html', self.request(client, 'GET', '/'))
+
+    def test_it_starts_upgrades_and_rolls_back(self):
+        old, new = self.versions
+        self.use(self.release)
+        self.engset('new', 'my_app', '--template', TEMPLATE)
+        self.add_version(old)
+        node = self.start(self.release)
+        if TEMPLATE in WRITES:
+            self.request(self.connect(), *WRITES[TEMPLATE][:3])
+        self.assertEqual(node.stop(signal.SIGTERM), 0, self.log())
+
+        self.use(self.today)
+        self.start(self.today)
+        client = self.connect()
+        self.check_service(client, 1)
+
+        self.shell(changelog_command())
+        self.assertRegex(self.shell('make test SEEDS=1'), 'passed|0 failures')
+        self.add_version(new)
+        self.assertIn(f'version {new} runs', self.engset('upgrade', 'my_app', new))
+        self.check_service(client, 2)
+        self.assertIn(f'version {old} runs', self.engset('rollback', 'my_app', new))
+        self.check_service(client, 3)
 
 
 if __name__ == '__main__':
-    main()
+    runner.need('make', 'pkg-config', *(['mix'] if TEMPLATE == 'elixir' else []))
+    if not releases.Engset.built(BUILD).flags(['jansson', *(['libcurl'] if TEMPLATE == 'entities' else [])]):
+        runner.skip('a library of the templates is not installed')
+    runner.main([])

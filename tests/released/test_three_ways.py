@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""test_three_ways.py BUILD last|all - each program in cases/ works with a release, as the same binary with this build, and recompiled."""
+"""test_three_ways.py BUILD - each program in cases/ works with the last release, as the same binary with this build, and recompiled."""
 import concurrent.futures
 import contextlib
 import os
 import pathlib
-import re
 import shutil
 import sys
 import tempfile
@@ -29,12 +28,6 @@ class LeftOut(Exception):
     pass
 
 
-def mark_of_0_4():
-    """The flag with which today's headers mark an object as those of 0.4.0 do."""
-    newest = re.search(r'^    (esi_needs_\w+)\(\);', (releases.ROOT / 'include/engset/mark.h').read_text(), re.M)[1]
-    return f'-D{newest}=esi_needs_0_4'
-
-
 @contextlib.contextmanager
 def postgres_with_tls():
     if not postgres.INITDB or not shutil.which('openssl'):
@@ -57,7 +50,7 @@ class Trial:
         self.upgrade = case.get('Upgrade')
         self.port = reserve_port()
 
-    def compile(self, engset, *flags):
+    def compile(self, engset):
         packages = self.case.get('Packages', 'engset').split() + (['engset-module'] if self.upgrade else [])
         found = engset.flags(packages)
         if not found:
@@ -65,7 +58,7 @@ class Trial:
         directory = pathlib.Path(tempfile.mkdtemp(dir=self.work))
         builds = range(1, int(self.case.get('Builds', 2 if self.upgrade else 1)) + 1)
         for build in builds:
-            os_process.run(CC, '-O1', '-Wall', '-Werror', f'-DBUILD={build}', f'-DVERSION="{build}"', f'-DPORT={self.port}', *flags,
+            os_process.run(CC, '-O1', '-Wall', '-Werror', f'-DBUILD={build}', f'-DVERSION="{build}"', f'-DPORT={self.port}',
                            '-o', directory / str(build), self.case.source, *found, '-Wl,--as-needed', self.library)
         return [directory / str(build) for build in builds]
 
@@ -109,26 +102,19 @@ class Trial:
         for text in self.case.all('Not logged'):
             assert text not in log, f'the log has "{text}"'
 
-    def run_all_ways(self, installed):
-        ways = []
-        for version in filter(self.case.works_with, installed):
-            programs = self.compile(installed[version])
-            self.run(f'the control with {version}', installed[version], programs)
-            self.run(f'the binary of {version}', TODAY, programs)
-            ways.append(f'binary of {version}')
-        if self.case.get('Only') == '0.4.0' and not ways:
-            self.run('with the mark of 0.4.0', TODAY, self.compile(TODAY, mark_of_0_4()))
-            ways.append('mark of 0.4.0')
-        self.run('recompiled', TODAY, self.compile(TODAY, '-DRECOMPILED'))
-        return ways + ['recompiled']
+    def run_all_ways(self, release):
+        programs = self.compile(release)
+        self.run('the control with the release', release, programs)
+        self.run('the binary of the release', TODAY, programs)
+        self.run('recompiled', TODAY, self.compile(TODAY))
 
 
-def check(case, installed, work, library):
+def check(case, release, work, library):
     """Returns whether the case has failed."""
     try:
         with NEEDS[case.get('Needs')]() as env:
-            ways = Trial(case, work, library, env).run_all_ways(installed)
-        print(f'ok {case.name}: {", ".join(ways)}', flush=True)
+            Trial(case, work, library, env).run_all_ways(release)
+        print(f'ok {case.name}', flush=True)
     except LeftOut as reason:
         print(f'left out: {case.name}: {reason}', flush=True)
     except AssertionError as error:
@@ -140,13 +126,12 @@ def check(case, installed, work, library):
 def main():
     os.umask(0o022)
     cases = runner.chosen(case_file.read_all(), lambda case: case.name)
-    versions = list(releases.commits())[:{'last': 1, 'all': None}[sys.argv[2]]]
-    installed = {version: Engset.installed(releases.install(version, BUILD)) for version in versions}
+    release = Engset.installed(releases.install(BUILD))
     with tempfile.TemporaryDirectory() as name, concurrent.futures.ThreadPoolExecutor(CASES_AT_ONCE) as pool:
         work = pathlib.Path(name)
         library = work / 'libforeign.so'
         os_process.run(CC, '-shared', '-fPIC', '-o', library, case_file.CASES / 'support/foreign.c')
-        failures = list(pool.map(lambda case: check(case, installed, work, library), cases))
+        failures = list(pool.map(lambda case: check(case, release, work, library), cases))
     sys.exit(any(failures))
 
 

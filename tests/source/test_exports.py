@@ -22,7 +22,10 @@ def declared(root, *options):
     names = set()
     for part in said.split(SHOWN)[1:]:
         part = re.split(r'[;{=]', part, maxsplit=1)[0]
-        part = re.sub(r'__attribute__\s*\(\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)\)|__asm__\s*\([^)]*\)', ' ', part)
+        if label := re.search(r'__asm__\s*\("(\w+)"\)', part):
+            names.add(label[1])
+            continue
+        part = re.sub(r'__attribute__\s*\(\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)\)', ' ', part)
         # The name stands before the first parenthesis that is not a function pointer's, or it is a variable's.
         name = re.search(r'(\w+)\s*\((?!\s*\*)', part) or re.search(r'(\w+)\s*(?:\[[^\]]*\]\s*)*$', part.strip())
         if name:

@@ -185,12 +185,6 @@ class Browser(unittest.TestCase):
         shown = self.browser.evaluate('document.querySelector("article code").textContent')
         self.assertEqual(shown, (ROOT / 'examples/processes/hello.c').read_text())
 
-    def test_links_to_moved_pages_keep_working(self):
-        for old, heading in (('docs/how-to/own-allocations.html#hazards', 'Hazards'), ('docs/reference/port-http-project.html', 'Port an')):
-            self.browser.call('Page.navigate', url=self.address + old)  # open() could miss this address: it redirects immediately
-            self.wait(f'document.querySelector(":target")?.textContent.startsWith("{heading}")')
-        self.assertIn('id="040"', (self.site / 'CHANGELOG.html').read_text())
-
     def test_no_markdown_is_left_in_the_prose(self):
         for page in self.site.rglob('*.html'):
             prose = re.sub(r'<code>.*?</code>', '<code/>', page.read_text(), flags=re.S)

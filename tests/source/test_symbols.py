@@ -1,6 +1,6 @@
 """test_symbols.py - the libraries keep to their names: those of files, of symbol versions and of global symbols.
 
-The file of a shared library begins with its soname. A released symbol has the version that tests/released/*/symbols.txt
+The file of a shared library begins with its soname. A released symbol has the version that tests/released/X.Y/symbols.txt
 gives it, and each other one the version of the coming release. An archive hides nothing from the linker, so each of its
 global names has our prefix.
 """

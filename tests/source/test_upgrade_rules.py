@@ -9,7 +9,7 @@ def members(body):
     for declaration in map(str.strip, body.split(';')):
         if function := re.search(r'\(\*(\w+)\)', declaration):
             yield 'function', function[1]
-        elif declaration and not declaration.startswith('ESI_RESERVED'):
+        elif declaration and not re.search('ESI_RESERVED|esi_removed|esi_unused', declaration):
             for declarator in declaration.split(','):
                 yield 'pointer' if '*' in declarator else declaration.split()[0], re.findall(r'\w+', declarator)[-1]
 

@@ -70,5 +70,5 @@ if __name__ == '__main__':
     faults += [f'not found: {bad}' for bad in ('bool is_far;', 'LINES_MOST', 'a Carrier') if not any(faults_of(bad, exempt))]
     if not opens_without_job('/* a.c - see a.h. */'):
         faults.append('not found: an opening without a job')
-    faults += [f'found in good text: {fault}' for _, fault in faults_of('as far as es_alt_talk() has at most two properties', exempt)]
+    faults += [f'found in good text: {fault}' for _, fault in faults_of('as far as esi_talk_post() has at most two properties', exempt)]
     source_tree.verdict(faults, len(files))

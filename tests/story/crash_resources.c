@@ -56,8 +56,8 @@ static void hold_and_fault(es_term arguments)
     for (int i = 0; i < 100; i++)
         memset(es_alloc(10000), 1, 10000);
     was_named = es_register(holder, es_self()) == ES_OK;
-    if (es_join(crowd, es_self()) == ES_OK)
-        members_before = (int)es_members(crowd, NULL, 0);
+    if (es_registry_join(crowd, 0, 0) == ES_OK)
+        members_before = (int)es_registry_member_count(crowd, 0);
     es_send_after(50, to, tick);
     es_start_timer(50, es_self(), tick);
     es_send(to, first_half);
@@ -76,7 +76,7 @@ static void holds_everything(void *unused)
     es_spawn_monitor(&monitor, hold_and_fault, ES_TUPLE(es_self()));
     await_down(monitor);
     is_name_free = es_pid_is_none(es_whereis(holder));
-    members_after = es_members(crowd, NULL, 0);
+    members_after = es_registry_member_count(crowd, 0);
     for (bool more = true; more;) {
         es_receive {
             es_case(first_half)

@@ -321,7 +321,7 @@ static es_answer wishes(grabber *self, es_term what)
         return es_with_timeout(es_ok(), 10);
     if (es_is(what, second))
         return es_with_continue(es_ok(), 0);
-    return es_is(what, quit) ? es_remove_handler() : es_with_hibernate(es_ok());
+    return es_is(what, quit) ? es_remove_handler() : es_ok();
 }
 
 static es_answer answers_later(grabber *self, es_term request, es_from from)
@@ -340,7 +340,7 @@ static es_term gives_nothing(grabber *self, es_term why)
 ES_EVENT_HANDLER(wishing, grabber, .init = wishes, .event = wishes, .call = answers_later,
                  .terminate = gives_nothing);
 
-SIMULATED_STORY(a_handler_may_hibernate_but_has_no_idle_time_and_no_continue, "")
+SIMULATED_STORY(a_handler_has_no_idle_time_and_no_continue, "")
 {
     const es_atom refused[] = {es_am_timeout, second, quit};
     es_term out = es_none();

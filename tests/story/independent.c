@@ -323,14 +323,12 @@ static void has_named_server(client *c)
 {
     has_server(c);
     es_must(es_register(c->name, c->server));
-    es_must(es_join(c->name, c->server));
 }
 
 /* The end of a process looks into each table that the node has used. */
 static void uses_all_tables(void)
 {
     es_must(es_register(sink, es_self()));
-    es_must(es_join(topics, es_self()));
     es_must(es_registry_register(users, "test"));
     es_must(es_table_new(&(es_table_options){.name = cache, .access = ES_TABLE_PUBLIC}, NULL));
 }
@@ -392,17 +390,6 @@ static void has_subscribers(client *c)
 {
     for (int i = 0; i < MEMBERS; i++)
         CALL(es_start_link(&server, 0), ES_TUPLE(topics, c->id));
-}
-
-OPERATION(members, .prepare_client = has_named_server)
-{
-    EXPECT_INT(es_members(c->name, NULL, 0), 1);
-}
-
-OPERATION(join_and_leave, .prepare_client = has_server)
-{
-    es_must(es_join(c->name, c->server));
-    es_must(es_leave(c->name, c->server));
 }
 
 OPERATION(call_via, .prepare_client = has_registered_server)

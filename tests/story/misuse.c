@@ -10,7 +10,7 @@ typedef struct {
 } parcel;
 ES_STRUCT(parcel, number);
 
-ES_ATOMS(r, a_name, a_group, ping, pong);
+ES_ATOMS(r, a_name, ping, pong);
 
 /* ---- wrong arguments ---- */
 
@@ -194,10 +194,9 @@ CASE(without_a_node_a_call_of_any_thread_is_refused_by_its_name, 1, "")
     assert_failed(es_loop_step(0), ES_ECLOSED, "loop_step: ");
     assert_failed(es_try_call(a_name, ping, 0, &answer), ES_ECLOSED, "call: ");
     assert_true(es_is(answer, es_am_noproc));
-    assert_int_equal(es_join(a_group, some_pid), ES_ECLOSED);
 }
 
-CASE(without_a_node_there_is_no_process_name_or_member, 1, "")
+CASE(without_a_node_there_is_no_process_or_name, 1, "")
 {
     es_info info = {.reductions = 7};
     assert_false(es_process_info(some_pid, &info));
@@ -205,9 +204,7 @@ CASE(without_a_node_there_is_no_process_name_or_member, 1, "")
     assert_false(es_is_alive(some_pid));
     assert_int_equal(es_processes(NULL, 0), 0);
     assert_int_equal(es_registered(NULL, 0), 0);
-    assert_int_equal(es_members(a_group, NULL, 0), 0);
     assert_int_equal(es_unregister(a_name), ES_ENAME);
-    assert_int_equal(es_leave(a_group, some_pid), ES_ENOTFOUND);
     assert_false(es_ref_equal(es_make_ref(), es_make_ref()));
 }
 
@@ -337,9 +334,9 @@ ON_A_NODE(another_thread_sends_in_all_ways)
     assert_next_of(p, ES_TUPLE(r, pong));
 }
 
-ON_A_NODE(another_thread_uses_names_groups_leaders_and_timers)
+ON_A_NODE(another_thread_uses_names_leaders_and_timers)
 {
-    es_pid p = es_spawn(keeps_messages), q = es_spawn(waits), member = ES_NO_PID;
+    es_pid p = es_spawn(keeps_messages), q = es_spawn(waits);
     es_ref timer = {0};
     es_info info;
     assert_int_equal(es_set_group_leader(p, q), ES_OK);
@@ -347,9 +344,6 @@ ON_A_NODE(another_thread_uses_names_groups_leaders_and_timers)
     assert_int_equal(es_try_ask(a_name, go, STORY_PATIENCE_MS, ES_TUPLE(ES_ANY, &timer)), ES_OK);
     assert_true(es_process_info(p, &info) && es_pid_equal(info.group_leader, q));
     assert_int_equal(es_unregister(a_name), ES_OK);
-    assert_int_equal(es_join(a_group, q), ES_OK);
-    assert_true(es_members(a_group, &member, 1) == 1 && es_pid_equal(member, q));
-    assert_int_equal(es_leave(a_group, q), ES_OK);
     assert_in_range(es_read_timer(timer), 1, 3600000);
     assert_in_range(es_cancel_timer(timer), 1, 3600000);
     assert_int_equal(es_read_timer(timer), ES_ENOTFOUND);

@@ -334,7 +334,7 @@ static void listens_and_connects(es_pid other)
         went_well(es_read_exactly((int)here, buffer, 4, soon())))
         EXPECT(memcmp(buffer, "pong", 4) == 0);
     int64_t udp = es_udp_open(&any);
-    if (went_well(udp) && went_well(es_udp_local((int)udp, &at)) &&
+    if (went_well(udp) && went_well(es_local_address((int)udp, &at)) &&
         went_well(es_sendto((int)udp, "ping", 4, &at, soon())))
         went_well(es_recvfrom((int)udp, buffer, 4, NULL, soon()));
 }

@@ -175,30 +175,25 @@ REGISTRY_STORY(a_send_reaches_each_member_once_at_any_size, play)
     EXPECT_INT(heard, sent);
 }
 
-/* ---- groups and names ---- */
+/* ---- names ---- */
 
 static es_atom colour(long number)
 {
     return number % 3 == 0 ? red : number % 3 == 1 ? green : blue;
 }
 
-static void joins_and_names_processes_that_end(es_term unused)
+static void names_processes_that_end(es_term unused)
 {
     (void)unused;
     for (long i = 0; i < turns() / 2; i++) {
         es_ref monitor;
         const es_pid pid = es_spawn_opt(ES_WITH(.monitor = &monitor), exits_when_told);
         some_racer = pid.id;
-        es_must(es_join(colour(i), pid));
+        (void)!es_register(colour(i), pid);
         tell_to_exit(pid, es_am_normal);
-        const es_pid other = {.id = some_racer};
-        const es_err error = es_join(colour(i + 1), other);
-        EXPECT(error == ES_OK || error == ES_ENOPROC);
         EXPECT(got_down(monitor, pid, es_am_normal));
-        for (int k = 0; k < 3; k++) {
-            EXPECT_INT(es_leave(colour(k), pid), ES_ENOTFOUND);
+        for (int k = 0; k < 3; k++)
             EXPECT(!es_pid_equal(es_whereis(colour(k)), pid));
-        }
     }
 }
 
@@ -207,21 +202,14 @@ static void meddles(void)
     for (int i = 0; i < 3; i++) {
         const es_pid pid = {.id = some_racer};
         (void)!es_register(colour(i), pid);
-        (void)!es_join(colour(i), pid);
-        es_leave(colour(i + 1), pid);
         es_unregister(colour(i + 1));
-        EXPECT_COMPARE(es_members(colour(i), NULL, 0), >=, 1);
     }
 }
 
-REGISTRY_STORY(no_membership_and_no_name_outlives_its_process, play_on_many_schedulers)
+REGISTRY_STORY(no_name_outlives_its_process, play_on_many_schedulers)
 {
     some_racer = 0;
-    for (int i = 0; i < 3; i++)
-        es_must(es_join(colour(i), es_self()));
-    race(joins_and_names_processes_that_end, meddles);
-    for (int i = 0; i < 3; i++)
-        EXPECT_INT(es_members(colour(i), NULL, 0), 1);
+    race(names_processes_that_end, meddles);
 }
 
 /* ---- channels ---- */

@@ -175,10 +175,11 @@ SHORT_STORY(a_call_that_fails_names_server_and_cause)
 {
     es_pid p = es_spawn_opt(ES_WITH(.name = "a_name"), answers_pong);
     es_term answer = es_lend(filler);
-    EXPECT(es_try_call(p, go, 10, &answer) == ES_ETIMEOUT && es_is(answer, filler));
+    EXPECT(es_try_call(p, go, 10, &answer) == ES_ETIMEOUT && es_is_none(answer));
     EXPECT_IN(es_last_detail(), "call: a_name <0.");
     EXPECT_IN(es_last_detail(), ">: no answer in time");
-    EXPECT(es_try_call(p, ES_ANY, 10, &answer) == ES_EINVAL && es_is(answer, filler));
+    answer = es_lend(filler);
+    EXPECT(es_try_call(p, ES_ANY, 10, &answer) == ES_EINVAL && es_is_none(answer));
     EXPECT(es_try_ask(a_name, ping, 10, r) == ES_EPROTO && es_last_error() == ES_EPROTO);
     EXPECT_IN(es_last_detail(), "the reply from a_name: pong");
     EXPECT(es_try_call(a_name, r, 10, &answer) == ES_ECLOSED && es_match(answer, ES_TUPLE(r, 1)));

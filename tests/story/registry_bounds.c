@@ -24,24 +24,13 @@ static const char long_text[1000] = "x";
 
 /* ---- steps ---- */
 
-static es_atom atom_of(int number)
-{
-    char text[20];
-    es_atom atom = rooms;
-    snprintf(text, sizeof text, "group_%d", number);
-    EXPECT_INT(es_atom_make(text, strlen(text), &atom), ES_OK);
-    return atom;
-}
-
 static void joins_groups(es_term argument)
 {
     es_pid test = ES_NO_PID;
     int count = 0;
     EXPECT(es_match(argument, ES_TUPLE(&test, &count)));
-    for (int i = 0; i < count; i++) {
+    for (int i = 0; i < count; i++)
         EXPECT_INT(es_registry_join(rooms, i, 0), ES_OK);
-        EXPECT_INT(es_join(atom_of(i), es_self()), ES_OK);
-    }
     es_send(test, joined);
     waits();
 }
@@ -64,8 +53,6 @@ REGISTRY_STORY(keys_around_the_size_of_a_step_are_listed_and_removed, play)
         es_send_exit(pid, es_am_kill);
         EXPECT(got_down(monitor, pid, es_am_killed));
         EXPECT_INT(es_registry_key_count(rooms), 0);
-        for (int i = 0; i < count; i++)
-            EXPECT_INT(es_leave(atom_of(i), pid), ES_ENOTFOUND);
     }
 }
 
@@ -74,22 +61,16 @@ REGISTRY_STORY(others_run_while_a_member_of_many_groups_ends, play_on_one_schedu
     es_ref monitor;
     const es_pid pid = es_spawn_opt(ES_WITH(.monitor = &monitor), joins_groups, ES_TUPLE(es_self(), MANY));
     EXPECT(got(joined));
-    const int64_t all_bytes = esi_charged_bytes(pid.id, ESI_CHARGE_GROUPS);
-    bool saw_some_keys = false, saw_some_groups = false;
+    bool saw_some_keys = false;
     es_send_exit(pid, es_am_kill);
     while (!there_is(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))) {
         const int64_t keys = es_registry_key_count(rooms);
-        const int64_t bytes = esi_charged_bytes(pid.id, ESI_CHARGE_GROUPS);
         saw_some_keys |= keys > 0 && keys < MANY;
-        saw_some_groups |= bytes > 0 && bytes < all_bytes;
-        if (bytes < all_bytes) {
-            EXPECT_INT(es_members(atom_of(MANY - 1), NULL, 0), 0);
+        if (keys < MANY)
             EXPECT_INT(es_registry_send(rooms, MANY - 1, news), 0);
-        }
         es_yield();
     }
     EXPECT(saw_some_keys);
-    EXPECT(saw_some_groups);
     EXPECT_INT(es_registry_key_count(rooms), 0);
 }
 
@@ -132,7 +113,6 @@ static es_answer member_init(int *self, es_term value)
 {
     (void)self;
     EXPECT_INT(es_registry_join(rooms, "all", value), ES_OK);
-    EXPECT_INT(es_join(rooms, es_self()), ES_OK);
     return es_ok();
 }
 
@@ -182,18 +162,12 @@ static int64_t count_by_sending(void)
     return es_registry_send(rooms, "all", news);
 }
 
-static int64_t count_by_es_members(void)
-{
-    return es_members(rooms, NULL, 0);
-}
-
 REGISTRY_STORY(a_process_joins_during_a_call_on_a_large_group_and_is_left_out, play_on_one_scheduler)
 {
     for (int i = 0; i < MANY; i++)
         es_start(&member, i);
     expect_steps(count_by_listing, MANY);
     expect_steps(count_by_sending, MANY);
-    expect_steps(count_by_es_members, MANY);
 }
 
 REGISTRY_STORY(a_few_large_values_are_listed_in_steps_too, play_on_one_scheduler)
@@ -571,17 +545,15 @@ REGISTRY_STORY(an_entry_is_charged_to_its_process_while_it_exists, play)
     EXPECT_INT(charged_bytes(es_self()), 0);
 }
 
-enum { BY_NAMES, BY_MEMBERSHIPS, BY_ES_JOIN, WAYS };
+enum { BY_NAMES, BY_MEMBERSHIPS, WAYS };
 
 static void hoards(es_term way)
 {
     for (int i = 0; i < 200; i++)
         if (es_match(way, BY_NAMES))
             EXPECT_INT(es_registry_register(rooms, i), ES_OK);
-        else if (es_match(way, BY_MEMBERSHIPS))
-            EXPECT_INT(es_registry_join(rooms, i, 0), ES_OK);
         else
-            EXPECT_INT(es_join(atom_of(i), es_self()), ES_OK);
+            EXPECT_INT(es_registry_join(rooms, i, 0), ES_OK);
 }
 
 REGISTRY_STORY(entries_count_for_the_limit_only_with_counts_all_memory, play_real)

@@ -35,7 +35,7 @@ static es_answer counter_call(counter *self, es_term request, es_from from)
     if (es_is(request, hibernate)) {
         es_info info;
         EXPECT(es_process_info(es_self(), &info) && info.has_stack);
-        return es_with_hibernate(es_reply(es_am_ok));
+        return es_reply(es_am_ok);
     }
     return es_unknown(request);
 }
@@ -209,7 +209,7 @@ STORY(many_nodes_are_asked_at_once, "GSV-34")
 
 /* ------------------------------------------------------------ difficult messages for a server */
 
-STORY(a_server_that_hibernates_has_no_stack_and_answers, "GSV-35")
+STORY(a_server_that_waits_has_no_stack_and_answers, "GSV-35")
 {
     es_info info;
     int64_t n = 0;
@@ -375,7 +375,7 @@ int main(void)
         cmocka_unit_test(requests_of_a_set_are_given_up_together),
         cmocka_unit_test(a_request_outside_of_a_process_is_none),
         cmocka_unit_test(many_nodes_are_asked_at_once),
-        cmocka_unit_test(a_server_that_hibernates_has_no_stack_and_answers),
+        cmocka_unit_test(a_server_that_waits_has_no_stack_and_answers),
         cmocka_unit_test(each_of_many_callers_gets_its_own_answer),
         cmocka_unit_test(a_call_does_not_look_at_a_full_mailbox),
         cmocka_unit_test(a_set_lists_no_more_requests_than_there_is_room_for),

@@ -193,7 +193,7 @@ typedef struct {
     int64_t how, inits, rounds;
 } early;
 
-enum { BY_CONTINUE = 1, BY_IDLE_TIME, BY_HIBERNATE, BY_NO_TIME, WITH_A_MESSAGE };
+enum { BY_CONTINUE = 1, BY_IDLE_TIME, BY_PLAIN_ANSWER, BY_NO_TIME, WITH_A_MESSAGE };
 
 static inline es_answer early_init(early *self, es_term args)
 {
@@ -205,8 +205,8 @@ static inline es_answer early_init(early *self, es_term args)
         return es_with_continue(es_ok(), 0);
     case BY_IDLE_TIME:
         es_answer_now(es_with_timeout(es_ok(), 30));
-    case BY_HIBERNATE:
-        es_answer_now(es_with_hibernate(es_ok()));
+    case BY_PLAIN_ANSWER:
+        es_answer_now(es_ok());
     case BY_NO_TIME:
         return es_with_timeout(es_ok(), 0);
     case WITH_A_MESSAGE:

@@ -95,10 +95,10 @@ STORY(a_server_that_leaves_its_first_callback_early_starts_once, "")
     for (int64_t how = BY_CONTINUE; how <= BY_NO_TIME; how++) {
         es_pid p = es_start(&early_server, how);
         EXPECT(heard(first, how));
-        EXPECT(how == BY_HIBERNATE || heard(third, 1));
+        EXPECT(how == BY_PLAIN_ANSWER || heard(third, 1));
         es_sleep(50); /* a message that does not come has no event */
         es_term answer = es_call(p, get, 5000);
-        EXPECT(es_match(answer, ES_TUPLE(1, how == BY_HIBERNATE ? 0 : 1)));
+        EXPECT(es_match(answer, ES_TUPLE(1, how == BY_PLAIN_ANSWER ? 0 : 1)));
         es_drop(answer);
     }
     EXPECT(is_quiet());

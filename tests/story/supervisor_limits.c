@@ -148,28 +148,19 @@ LOGGED_STORY(a_spawn_that_fails_is_logged_once_a_second_with_its_line)
     EXPECT(is_logged("has the name boss") && times_logged("no process was started") == 3);
 }
 
-ES_POOL(owning_pool, .worker = &worker_server, .owns_allocations = true);
-ES_LISTENER(owning_listener, .server = &worker_server, .address = "127.0.0.1:0", .owns_allocations = true);
-ES_SUPERVISOR(owning_supervisor, ES_CHILDREN({.id = "a", ES_START(worker_server), .owns_allocations = true}));
+ES_LISTENER(counting_listener, .server = &worker_server, .address = "127.0.0.1:0", .counts_malloc = true);
 
-static void expect_start_names_the_library(const es_behaviour *behaviour)
+STORY(counting_malloc_is_rejected_without_the_guarded_library, "")
 {
     es_pid pid;
     es_term reason = es_none();
     char text[300];
-    EXPECT(es_try_start(NULL, behaviour, none, &pid, &reason) != ES_OK);
-    es_print(text, sizeof text, reason);
-    EXPECT(strstr(text, "pkg-config --libs engset-guarded") != NULL);
-}
-
-STORY(owning_allocations_is_refused_without_the_guarded_library, "")
-{
-    EXPECT(es_pid_is_none(es_spawn_opt(ES_WITH(.owns_allocations = true), returns)));
+    EXPECT(es_pid_is_none(es_spawn_opt(ES_WITH(.counts_malloc = true), returns)));
     EXPECT(es_last_error() == ES_EINVAL);
     EXPECT(strstr(es_last_detail(), "pkg-config --libs engset-guarded") != NULL);
-    expect_start_names_the_library(&owning_pool);
-    expect_start_names_the_library(&owning_listener);
-    expect_start_names_the_library(&owning_supervisor);
+    EXPECT(es_try_start(NULL, &counting_listener, none, &pid, &reason) != ES_OK);
+    es_print(text, sizeof text, reason);
+    EXPECT(strstr(text, "pkg-config --libs engset-guarded") != NULL);
 }
 
 int main(void)

@@ -97,7 +97,7 @@ static void listens_everywhere(void *unused)
 
     es_address any = parsed("[::]:0");
     int64_t fd = es_udp_open(&any);
-    EXPECT(fd >= 0 && es_udp_local((int)fd, &there) == ES_OK);
+    EXPECT(fd >= 0 && es_local_address((int)fd, &there) == ES_OK);
     EXPECT(gets_datagram((int)fd, "127.0.0.1:0", "127.0.0.1", &there));
     EXPECT(gets_datagram((int)fd, "[::1]:0", "[::1]", &there));
 
@@ -144,7 +144,7 @@ static void listens_without_ipv6(void *unused)
     listens("[::]:0", false, &at);
     EXPECT(is_any_4(&at) && is_reached("127.0.0.1", &at));
     int64_t fd = es_udp_open(&any);
-    EXPECT(fd >= 0 && es_udp_local((int)fd, &at) == ES_OK && is_any_4(&at));
+    EXPECT(fd >= 0 && es_local_address((int)fd, &at) == ES_OK && is_any_4(&at));
     EXPECT(gets_datagram((int)fd, "[::]:0", "127.0.0.1", &at));
 
     EXPECT(es_listen(&any, &(es_listen_options){.only_v6 = true}) == ES_EOS && *es_errno() == EAFNOSUPPORT);

@@ -178,7 +178,7 @@ static void use_datagrams(void)
     es_address at, from;
     NEEDS(es_address_parse("127.0.0.1:0", &at) == ES_OK);
     int fd = (int)es_udp_open(&at);
-    NEEDS(fd >= 0 && es_udp_local(fd, &at) == ES_OK && es_sendto(fd, "hello", 5, &at, in_time()) == 5);
+    NEEDS(fd >= 0 && es_local_address(fd, &at) == ES_OK && es_sendto(fd, "hello", 5, &at, in_time()) == 5);
     NEEDS(es_recvfrom(fd, bytes, sizeof bytes, &from, in_time()) == 5);
 }
 

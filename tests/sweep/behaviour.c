@@ -235,12 +235,6 @@ SWEEP(es_with_timeout, TAKES_NOTHING)
     EXPECT(answer.timeout_ms == 5);
 }
 
-SWEEP(es_with_hibernate, TAKES_NOTHING)
-{
-    es_answer answer = TRY(es_with_hibernate(es_ok()));
-    EXPECT(answer.what == es_ok().what);
-}
-
 /* A row whose call is made in a server's callback. The test looks at the answer that the caller gets. */
 #define CALLS(function, request, flags)                              \
     SWEEP(function, flags)                                           \

@@ -6,40 +6,14 @@ static es_chan(int) new_channel(int64_t capacity)
     return es_chan_new(int, capacity);
 }
 
-SWEEP(esi_chan_new, MAY_END)
-{
-    es_chan(int) c = TRY(esi_chan_new(sizeof(int), 4));
-    int value = 0;
-    EXPECT(es_chan_send(c, 3) == ES_OK && es_chan_recv(c, &value) == ES_OK && value == 3);
-    EXPECT(es_chan_close(c) == ES_OK);
-}
-
 /* A process that waits with it needs memory for it. */
 typedef struct {
     int64_t numbers[32];
 } large;
 
-static void timed_out(es_err error)
+static es_err timed_out(es_err error)
 {
-    if (error != ES_ETIMEOUT)
-        went_well(error);
-}
-
-SWEEP(esi_chan_send, 0)
-{
-    es_chan(large) c = es_chan_new(large, 0);
-    timed_out(TRY(esi_chan_send(c, &(large){{1}}, 1)));
-    EXPECT(es_chan_send_wait(c, ((large){{1}}), 1) == ES_ETIMEOUT);
-    EXPECT(es_chan_close(c) == ES_OK);
-}
-
-SWEEP(esi_chan_recv, 0)
-{
-    es_chan(large) c = es_chan_new(large, 0);
-    large value;
-    timed_out(TRY(esi_chan_recv(c, &value, 1)));
-    EXPECT(es_chan_recv_wait(c, &value, 1) == ES_ETIMEOUT);
-    EXPECT(es_chan_close(c) == ES_OK);
+    return error == ES_ETIMEOUT ? ES_OK : error;
 }
 
 typedef struct {
@@ -63,7 +37,9 @@ SWEEP(esi_chan_new_as, MAY_END)
 SWEEP(esi_chan_send_as, 0)
 {
     es_chan(labels) c = es_chan_new(labels, 2);
-    went_well(TRY(send_labels(c)));
+    es_chan(large) unread = es_chan_new(large, 0);
+    went_well(TRY(send_labels(c) ?: timed_out(es_chan_send_wait(unread, ((large){{1}}), 1))));
+    EXPECT(es_chan_send_wait(unread, ((large){{1}}), 1) == ES_ETIMEOUT && es_chan_close(unread) == ES_OK);
     EXPECT(send_labels(c) == ES_OK && es_chan_close(c) == ES_OK);
 }
 
@@ -72,7 +48,10 @@ SWEEP(esi_chan_recv_as, MAY_END)
     es_chan(labels) c = es_chan_new(labels, 1);
     labels value = {0};
     EXPECT(send_labels(c) == ES_OK);
-    EXPECT(TRY(es_chan_recv(c, &value)) == ES_OK && es_equal(value.first, value.second));
+    es_chan(large) empty = es_chan_new(large, 0);
+    went_well(TRY(es_chan_recv(c, &value) ?: timed_out(es_chan_recv_wait(empty, &(large){{0}}, 1))));
+    EXPECT(es_equal(value.first, value.second) && !es_is_none(value.first));
+    EXPECT(es_chan_recv_wait(empty, &(large){{0}}, 1) == ES_ETIMEOUT && es_chan_close(empty) == ES_OK);
     es_drop(value.first);
     es_drop(value.second);
     EXPECT(es_chan_close(c) == ES_OK);
@@ -450,25 +429,15 @@ static void calls_its_caller(void)
     es_call(es_spawn_link(calls_back, es_self()), ask, ES_INFINITY);
 }
 
-static void finds_cycle(int64_t (*find)(char *text, size_t size), int64_t expected)
+SWEEP(es_deadlock_report, 0)
 {
     char text[200];
     const es_pid member = es_spawn(calls_its_caller);
     es_sleep(1);
-    const int64_t found = TRY(find(text, sizeof text));
-    EXPECT(!went_well(found) || found == expected);
+    const int64_t found = TRY(es_deadlock_report(text, sizeof text));
+    EXPECT(!went_well(found) || found == 1);
     es_send_exit(member, es_am_kill);
     es_sleep(1);
-}
-
-SWEEP(es_deadlock, 0)
-{
-    finds_cycle(es_deadlock, 2);
-}
-
-SWEEP(es_deadlock_report, 0)
-{
-    finds_cycle(es_deadlock_report, 1);
 }
 
 SWEEP(es_chan_waiters, 0)

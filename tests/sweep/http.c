@@ -18,7 +18,7 @@ ES_SERVER(stream_server, int, .init = stream_init);
 static void route_any(es_http *request)
 {
     action(request);
-    es_http_reply(request, 200, NULL, "");
+    es_http_respond(request, 200, NULL, "");
 }
 ES_HTTP(door, .listener = {.address = "127.0.0.1:0", .max_total_queued_bytes = 1 << 20},
         ES_ROUTES({"/{name}", route_any}));
@@ -86,13 +86,6 @@ static void serve(void (*function)(es_http *request), const char *request)
         serve(action_##name, handshake);        \
     }
 
-static void write_and_end(es_http *request)
-{
-    es_http_begin(request, 200, NULL);
-    es_http_write(request, ES_BINARY("a", "b"));
-    es_exit(es_am_shutdown);
-}
-
 static void try_write_and_end(es_http *request)
 {
     if (es_http_try_begin(request, 200, NULL) == ES_OK)
@@ -102,7 +95,6 @@ static void try_write_and_end(es_http *request)
 
 SWEEP_ROUTE(esi_http_prepare, 0, (void)0)
 SWEEP_ROUTE(esi_http_main, 0, (void)0)
-SWEEP_ROUTE(esi_http_request_main, 0, (void)0)
 SWEEP_ROUTE(esi_http_request_run, 0, (void)0)
 SWEEP_ROUTE(es_http_method, 0, EXPECT_TEXT(es_http_method(request), "GET"))
 SWEEP_ROUTE(es_http_path, 0, EXPECT_TEXT(es_http_path(request), "/a"))
@@ -110,24 +102,14 @@ SWEEP_ROUTE(es_http_param, 0, EXPECT_TEXT(es_http_param(request, "name"), "a"))
 SWEEP_ROUTE(es_http_query, 0, EXPECT_TEXT(es_http_query(request, "b"), "c"))
 SWEEP_ROUTE(es_http_header, 0, EXPECT_TEXT(es_http_header(request, "host"), "a"))
 SWEEP_ROUTE(es_http_cookie, 0, EXPECT_TEXT(es_http_cookie(request, "d"), "e"))
-SWEEP_ROUTE(es_http_form, 0, EXPECT_TEXT(es_http_form(request, "f"), "g"))
-SWEEP_ROUTE(es_http_form_values, 0, EXPECT_TEXT(es_http_form_values(request, "f")[0], "g"))
 SWEEP_ROUTE(es_http_query_values, 0, EXPECT_TEXT(es_http_query_values(request, "b")[0], "c"))
-SWEEP_ROUTE(es_http_next_upload, 0, EXPECT(!es_http_next_upload(request)))
 SWEEP_ROUTE(es_http_scheme, 0, EXPECT_TEXT(es_http_scheme(request), "http"))
 SWEEP_ROUTE(esi_http_configure, 0,
             es_http_configure(request, .stops_with_client = true, .buffers_writes = true))
 SWEEP_ROUTE(es_http_peer, 0, EXPECT(es_http_peer(request).length > 0))
 SWEEP_ROUTE(es_http_deadline_ns, 0, EXPECT(es_http_deadline_ns(request) > es_now_ns()))
-SWEEP_ROUTE(es_http_body, 0, EXPECT(es_http_body(request).size == 3))
-SWEEP_ROUTE(es_http_read, 0, EXPECT(es_http_read(request, (char[1]){0}, 1) == 1))
 SWEEP_ROUTE(es_http_add_header, 0, es_http_add_header(request, "A", "b"))
 SWEEP_ROUTE(es_http_set_cookie, 0, es_http_set_cookie(request, "a", "b", ES_INFINITY))
-SWEEP_ROUTE(esi_http_reply, 0, es_http_reply(request, 200, "text/plain", ES_BINARY("a", "b")))
-SWEEP_ROUTE(es_http_refuse, 0, es_http_refuse(request, 400, "no"))
-SWEEP_ROUTE(es_http_file, REAL, es_http_file(request, "/etc", "services"))
-SWEEP_ROUTE(es_http_begin, 0, es_http_begin(request, 204, NULL))
-SWEEP_ROUTE(esi_http_write, 0, write_and_end(request))
 SWEEP_ROUTE(es_http_try_body, 0, EXPECT(es_http_try_body(request, &(es_bin){0}) != ES_EINVAL))
 SWEEP_ROUTE(es_http_try_read, 0, EXPECT(es_http_try_read(request, (char[1]){0}, 1) != 0))
 SWEEP_ROUTE(es_http_try_form, 0, EXPECT(es_http_try_form(request, "f", &(const char *){0}) != ES_EINVAL))
@@ -149,12 +131,10 @@ SWEEP_ROUTE(es_http_try_begin, 0, EXPECT_INT(es_http_try_begin(request, 204, NUL
 SWEEP_ROUTE(esi_http_try_write, 0, try_write_and_end(request))
 SWEEP_STREAM(esi_http_respond_websocket, es_http_respond_websocket, (void)0)
 SWEEP_STREAM(esi_http_respond_events, es_http_respond_events, (void)0)
-SWEEP_STREAM(esi_http_websocket, es_http_websocket, (void)0)
-SWEEP_STREAM(esi_websocket_send, es_http_websocket, es_websocket_text(ES_BINARY("a", "b")))
-SWEEP_STREAM(es_websocket_is_text, es_http_websocket, EXPECT(!es_websocket_is_text()))
-SWEEP_STREAM(es_websocket_close, es_http_websocket, es_answer_now(es_websocket_close(1000, "bye")))
-SWEEP_STREAM(esi_http_events, es_http_events, (void)0)
-SWEEP_STREAM(esi_http_event, es_http_events, es_http_event("a", "1", "b"))
+SWEEP_STREAM(esi_websocket_send, es_http_respond_websocket, es_websocket_text(ES_BINARY("a", "b")))
+SWEEP_STREAM(es_websocket_is_text, es_http_respond_websocket, EXPECT(!es_websocket_is_text()))
+SWEEP_STREAM(es_websocket_close, es_http_respond_websocket, es_answer_now(es_websocket_close(1000, "bye")))
+SWEEP_STREAM(esi_http_event, es_http_respond_events, es_http_event("a", "1", "b"))
 
 int main(int argc, char **argv)
 {

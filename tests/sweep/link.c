@@ -98,28 +98,6 @@ SWEEP(es_registered, TAKES_NOTHING)
     EXPECT(TRY(es_registered(all, 4)) == 1);
 }
 
-SWEEP(es_join, 0)
-{
-    EXPECT(es_join(a_group, other) == ES_OK);
-    es_err error = TRY(es_join(a_group, es_self()));
-    went_well(error);
-    EXPECT(es_members(a_group, NULL, 0) == 1 + (error == ES_OK));
-    EXPECT(es_join(a_group, es_self()) == ES_OK);
-}
-
-SWEEP(es_leave, TAKES_NOTHING)
-{
-    EXPECT(es_join(a_group, other) == ES_OK);
-    EXPECT(TRY(es_leave(a_group, other)) == ES_OK);
-}
-
-SWEEP(es_members, TAKES_NOTHING)
-{
-    es_pid all[4];
-    EXPECT(es_join(a_group, other) == ES_OK);
-    EXPECT(TRY(es_members(a_group, all, 4)) == 1);
-}
-
 /* ---------------------------------------------------------------- timers */
 
 SWEEP(esi_send_later, MAY_END)

@@ -34,7 +34,7 @@ static int a_udp(es_address *at)
 {
     es_address any = any_port();
     int64_t fd = es_udp_open(&any);
-    EXPECT(fd >= 0 && es_udp_local((int)fd, at) == ES_OK);
+    EXPECT(fd >= 0 && es_local_address((int)fd, at) == ES_OK);
     return (int)fd;
 }
 
@@ -306,20 +306,13 @@ SWEEP(es_udp_open, REAL)
         EXPECT(es_udp_open(&any) >= 0);
 }
 
-SWEEP(es_udp_local, REAL | TAKES_NOTHING)
-{
-    es_address at, again;
-    int fd = a_udp(&at);
-    EXPECT(TRY(es_udp_local(fd, &again)) == ES_OK);
-}
-
 static void sends_later(es_term argument)
 {
     int fd = -1;
     es_address at;
     EXPECT(es_match(argument, &fd));
     es_sleep(5);
-    EXPECT(es_udp_local(fd, &at) == ES_OK && es_sendto(fd, "ping", 4, &at, soon()) == 4);
+    EXPECT(es_local_address(fd, &at) == ES_OK && es_sendto(fd, "ping", 4, &at, soon()) == 4);
 }
 
 SWEEP(es_recvfrom, REAL)

@@ -568,18 +568,6 @@ SWEEP(esi_blocking_end, TAKES_NOTHING)
     TRY_VOID(esi_blocking_end(&is_outermost));
 }
 
-SWEEP(esi_unowned_begin, TAKES_NOTHING)
-{
-    const bool was_suspended = TRY(esi_unowned_begin());
-    esi_unowned_end(&was_suspended);
-}
-
-SWEEP(esi_unowned_end, TAKES_NOTHING)
-{
-    const bool was_suspended = esi_unowned_begin();
-    TRY_VOID(esi_unowned_end(&was_suspended));
-}
-
 SWEEP(es_hibernate, 0)
 {
     volatile int on_stack = 7;
@@ -692,26 +680,6 @@ SWEEP(es_node_info_get, TAKES_NOTHING)
 }
 
 static const char a_module;
-
-SWEEP(esi_needs_0_4, TAKES_NOTHING)
-{
-    TRY_VOID(esi_needs_0_4());
-}
-
-SWEEP(esi_needs_0_5, TAKES_NOTHING)
-{
-    TRY_VOID(esi_needs_0_5());
-}
-
-SWEEP(esi_needs_0_6, TAKES_NOTHING)
-{
-    TRY_VOID(esi_needs_0_6());
-}
-
-SWEEP(esi_needs_0_7, TAKES_NOTHING)
-{
-    TRY_VOID(esi_needs_0_7());
-}
 
 SWEEP(esi_needs_0_8, TAKES_NOTHING)
 {

@@ -20,10 +20,10 @@ SWEEP(es_persistent, KEEPS_BLOCKS)
     static int count;
     char name[32];
     snprintf(name, sizeof name, "sweep %d", count++);
-    const int *memory = TRY(es_persistent(name, sizeof(int)));
+    const int *memory = TRY(esi_persistent(name, sizeof(int)));
     went_well(memory ? ES_OK : es_last_error());
-    EXPECT(es_persistent(name, sizeof(int)) && (!memory || memory == es_persistent(name, sizeof(int))));
-    EXPECT(!es_persistent(name, 1) && es_last_error() == ES_EINVAL);
+    EXPECT(esi_persistent(name, sizeof(int)) && (!memory || memory == esi_persistent(name, sizeof(int))));
+    EXPECT(!esi_persistent(name, 1) && es_last_error() == ES_EINVAL);
 }
 
 SWEEP(esi_part_add, TAKES_NOTHING)

@@ -135,7 +135,7 @@ def is_unchanged(root, temp):
 def assert_rejected(root, temp, reason, **variables):
     status, said = run_in(temp, temp / 'bench/readme-bench', **variables)
     assert status == 1 and reason in said, said
-    assert is_unchanged(root, temp)
+    assert is_unchanged(root, temp), 'run bench/readme-bench --refresh'
 
 
 def cells_of(line):
@@ -172,12 +172,9 @@ def chart_texts(path):
 def test_the_committed_pages_agree_with_their_medians_and_their_stamp(root, temp):
     assert_ratios_are_quotients((root / 'bench/README.md').read_text())
     copy_with(root, temp, {})
-    output_in(temp, temp / 'bench/readme-bench', '--check')
     (temp / 'bench/chart.svg').write_text('stale')
-    status, said = run_in(temp, temp / 'bench/readme-bench', '--check')
-    assert status == 1 and 'bench/chart.svg' in said and not is_unchanged(root, temp), said
     output_in(temp, temp / 'bench/readme-bench', '--refresh')
-    assert is_unchanged(root, temp)
+    assert is_unchanged(root, temp), 'run bench/readme-bench --refresh'
 
 
 def test_the_main_run_prints_tables_and_draws_a_chart(root, temp):
@@ -190,7 +187,6 @@ def test_the_main_run_prints_tables_and_draws_a_chart(root, temp):
     assert cells_after(said, '`broadcast`')[:2] == ['100 ns', '400 ns'], said
     crash = cells_after(said, '`crash_restart`')
     assert crash[:2] + crash[-2:] == ['~200 ns', '~800 ns', '4.50', '1.12'], said
-    assert json.loads((temp / 'build/bench.json').read_text())['left_out'] == ['call', 'choice8']
     goals = (temp / 'build/bench.md').read_text()
     assert re.search('shape_farm_10us.*one core 1.6', goals) and not re.search('shape_farm_1us.*one core', goals), goals
     assert {'Savina, es_receive', 'Savina, es_react', 'bank', 'Erlang/OTP 7', 'Go 1.2.3'} <= chart_texts(temp / 'build/bench.svg')

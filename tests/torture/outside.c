@@ -97,8 +97,6 @@ static es_err ends_and_names(void)
     es_pid pid = es_spawn_opt(ES_WITH(.name = "echo_name"), echoes);
     if (es_pid_is_none(pid))
         return es_last_error();
-    es_err joined = es_join(echo_name, pid); /* the process may have ended */
-    (void)joined;
     return es_send_exit(pid, es_am_kill);
 }
 

@@ -81,7 +81,7 @@ FOLDER_STORY(the_status_lists_the_versions_in_their_order_with_their_roles)
     es_sleep(7500);
     EXPECT(is_listed("1", "   known good") && is_listed("1", " 0 processes") && is_listed("3", " loaded "));
     EXPECT(is_listed("2", "current, on trial") && is_listed("2", hash) && !is_listed("2", " 0 processes"));
-    EXPECT(PRINTS("shop runs version 2 since 7 s; the known good version is 1\n  1 ") &&
+    EXPECT(PRINTS("shop has been running version 2 for 7 s; the known good version is 1\n  1 ") &&
            strstr(command_output, "\n  2 ") < strstr(command_output, "\n  3 "));
     EXPECT(DO(PROMOTE) == ES_OK && is_listed("1", " old ") && is_listed("2", "current, known good"));
 }

@@ -390,14 +390,14 @@ TEST(test_ten_times_the_rate_of_crashes_is_too_often)
 
 TEST(test_each_name_has_its_own_persistent_memory)
 {
-    char *a = es_persistent("a", 3), *ab = es_persistent("ab", 3);
-    assert_true(a && ab && a != ab && (uintptr_t)a % 16 == 0 && es_persistent("empty", 0));
+    char *a = esi_persistent("a", 3), *ab = esi_persistent("ab", 3);
+    assert_true(a && ab && a != ab && (uintptr_t)a % 16 == 0 && esi_persistent("empty", 0));
     assert_memory_equal(a, "\0\0", 3);
     memset(a, 'x', 3);
-    assert_true(es_persistent("a", 3) == a && es_persistent("ab", 3) == ab);
-    assert_true(!es_persistent("a", 4) && es_last_error() == ES_EINVAL);
+    assert_true(esi_persistent("a", 3) == a && esi_persistent("ab", 3) == ab);
+    assert_true(!esi_persistent("a", 4) && es_last_error() == ES_EINVAL);
     DETAIL_HAS("a has 3 bytes, not 4");
-    assert_true(!es_persistent("large", SIZE_MAX) && es_last_error() == ES_ENOMEM);
+    assert_true(!esi_persistent("large", SIZE_MAX) && es_last_error() == ES_ENOMEM);
 }
 
 static const char *passed_on(void)

@@ -35,9 +35,9 @@ FAULTS = f'''if ({HAS % "crash"}) es_exit(1);
     if ({HAS % "lag"}) es_sleep(200);
     if ({HAS % "slow"}) es_sleep({50 if IS_LONG else 1000});'''
 IN_ROUTE = f'''es_http_add_header(request, "Version", VERSION);
-    if ({HAS % "error"}) es_http_refuse(request, 500, "error");
+    if ({HAS % "error"}) return es_http_error(request, 500, "error");
     if ({HAS % "header"}) es_http_add_header(request, es_http_query(request, "name") ?: "Date", "x");
-    if ({HAS % "body"}) es_http_body(request);'''
+    if ({HAS % "body"} && es_http_try_body(request, &(es_bin){{0}}) != ES_OK) return;'''
 EDITS = {
     'tcp': [('connection', 'self->requests++;', FAULTS), ('connection', '"OK ', '" VERSION " '),
             ('connection', 'es_term args)\n{', f'if ({HAS % "init"}) return es_stop(1); if ({HAS % "info"}) es_send(es_self(), 1);'),

@@ -50,27 +50,22 @@ class Commands(Node):
         self.assertIn('--again', self.engset('upgrade', 'app', '3', status=1))
         self.assertIn('version 1 runs', self.engset('rollback', 'app'))
 
-    def test_status_says_for_on_a_terminal_and_since_to_a_script(self) -> None:
+    def test_status_says_how_long_the_version_has_run(self) -> None:
         self.start()
-        self.assertRegex(self.engset('status', 'app'), r'runs version 1 since \d+ s')
-        screen, terminal = os.openpty()
-        self.addCleanup(os.close, screen)
-        os_process.run(ENGSET, 'status', 'app', cwd=self.home, env=self.env, stdout=terminal)
-        os.close(terminal)
-        self.assertRegex(os.read(screen, 4096).decode(), r'has been running version 1 for \d+ s')
+        self.assertRegex(self.engset('status', 'app'), r'has been running version 1 for \d+ s')
 
     def test_a_node_that_dies_starts_in_the_known_good_version(self) -> None:
         self.start()
         self.engset('upgrade', 'app', '2')
         self.kill()
         self.start()
-        self.assertIn('runs version 1', self.engset('status', 'app'))
+        self.assertIn('running version 1', self.engset('status', 'app'))
         proves('REL-11', self)
         self.engset('upgrade', 'app', '2')
         self.engset('promote', 'app', '2')
         self.kill()
         self.start()
-        self.assertIn('runs version 2', self.engset('status', 'app'))
+        self.assertIn('running version 2', self.engset('status', 'app'))
         proves('REL-12', self)
 
     def start_in(self, version: str) -> None:
@@ -120,7 +115,7 @@ class Commands(Node):
             self.skipTest('this user may not make a PID namespace')
         self.start(within=container)
         self.assertRegex(self.engset('upgrade', 'app', '2', '--restart', status=1), 'is PID 1: .*Start a new container')
-        self.assertIn('runs version 1', self.engset('status', 'app'))
+        self.assertIn('running version 1', self.engset('status', 'app'))
         self.assertIn('version 2 runs', self.engset('upgrade', 'app', '2'))
 
     def test_mistakes_are_reported_with_the_way_out(self) -> None:
@@ -179,7 +174,7 @@ class Restarts(Node):
         new = self.restart()
         self.soon(lambda: self.say('2 begin') == new or not self.say('2 end'))
         self.assertEqual((old, self.say('1 more')), (self.node.pid, self.node.pid))
-        self.assertRegex(self.engset('status', 'app'), rf'(?s)runs version 2.*on trial.*drains as app_old{old}@')
+        self.assertRegex(self.engset('status', 'app'), rf'(?s)running version 2.*on trial.*drains as app_old{old}@')
         self.assertIn('only drains', self.engset('promote', f'app_old{old}', status=1))
         self.assertEqual(self.say('1 end'), old)
         self.assertEqual(self.node.wait(PATIENCE_S), 0)
@@ -212,13 +207,13 @@ class Restarts(Node):
         self.assertIn('7: No such file', self.engset('upgrade', 'app', '7', '--restart', status=1))
         (self.home / 'does-not-start').touch()
         self.assertIn('has ended during its start', self.engset('upgrade', 'app', '2', '--restart', status=1))
-        self.assertIn('runs version 1', self.engset('status', 'app'))
+        self.assertIn('running version 1', self.engset('status', 'app'))
         self.assertEqual(self.say('1 more'), old)
 
     def test_another_application_does_not_take_the_place_of_this_one(self) -> None:
         self.put(3, COUNTERS[2])
         self.assertIn('it is the application counter, and this node runs relay', self.engset('upgrade', 'app', '3', '--restart', status=1))
-        self.assertIn('runs version 1', self.engset('status', 'app'))
+        self.assertIn('running version 1', self.engset('status', 'app'))
 
     def crash_and_start(self) -> None:
         assert self.node
@@ -229,7 +224,7 @@ class Restarts(Node):
     def test_a_version_with_which_the_node_has_crashed_is_refused(self) -> None:
         self.engset('upgrade', 'app', '2')
         self.crash_and_start()
-        self.assertRegex(self.engset('status', 'app'), '(?s)runs version 1.*refused: the node has crashed during its trial')
+        self.assertRegex(self.engset('status', 'app'), '(?s)running version 1.*refused: the node has crashed during its trial')
 
     def test_after_a_crash_loop_the_node_starts_in_the_good_version_before(self) -> None:
         self.engset('upgrade', 'app', '2')
@@ -245,7 +240,7 @@ class Restarts(Node):
         self.engset('load', 'app', '2', status=1)
         self.assertNotEqual(self.node.wait(PATIENCE_S), 0)
         self.run_relay()
-        self.assertRegex(self.engset('status', 'app'), r'(?s)runs version 1.*\n  2 +refused')
+        self.assertRegex(self.engset('status', 'app'), r'(?s)running version 1.*\n  2 +refused')
 
 
 if __name__ == '__main__':

@@ -304,7 +304,7 @@ class Loopback(Appliance):
         self.await_log('serves')
         self.await_log('the loopback interface is down')
         os_process.run(*network, 'ip', 'link', 'set', 'lo', 'up')
-        self.soon(lambda: 'runs version 1' in os_process.output(*network, ENGSET, 'status', 'app', env=self.env, status=None))
+        self.soon(lambda: 'running version 1' in os_process.output(*network, ENGSET, 'status', 'app', env=self.env, status=None))
         self.await_log('the loopback interface is up')
         self.assertEqual(self.node.stop(signal.SIGTERM), 0)
 

@@ -121,7 +121,7 @@ class Names(Cluster):
         self.start_hanging(self.here).stop()
         self.finish()
         printed = ''
-        while 'runs version 2' not in printed:
+        while 'running version 2' not in printed:
             printed = self.engset('status', 'a')
             self.assertNotRegex(printed, '(?m)^version 2 runs, on trial')
         self.engset('rollback', 'a', '2')

@@ -107,7 +107,7 @@ class Restart(Node):
         self.assertIn('has ended during its start', self.engset('upgrade', 'other', '2', '--restart', status=1))
         (self.home / 'does-not-start').unlink()
         self.restart(node='other')
-        self.assertIn('runs version 2', self.engset('status', 'other'))
+        self.assertIn('running version 2', self.engset('status', 'other'))
         self.assertIn('give the command to other@', self.engset('promote', f'other_old{old.pid}', status=1))
         self.assertNotIn('ENGSET_NODE', self.log())
 
@@ -169,7 +169,7 @@ class Restart(Node):
         old, _ = self.draining()
         old.send_signal(signal.SIGSTOP)
         os.waitpid(old.pid, os.WUNTRACED)
-        self.assertIn('runs version 2', self.engset('status', 'app'))
+        self.assertIn('running version 2', self.engset('status', 'app'))
 
     def test_the_application_can_call_the_old_os_process_while_it_starts(self) -> None:
         self.launch(ENGSET, 'run', 'app', '--version', '1')
@@ -187,7 +187,7 @@ class Restart(Node):
         os.kill(new, signal.SIGKILL)
         third = self.replacement()
         self.assertIn(f'{new} has ended by signal 9', self.log())
-        self.assertIn('runs version 1', self.engset('status', 'app'))
+        self.assertIn('running version 1', self.engset('status', 'app'))
         self.soon(lambda: self.send('2 begin') == third or not self.send('2 end'))
         self.assertEqual((self.send('1 end'), old.wait(PATIENCE_S)), (old.pid, 0))
 

@@ -21,7 +21,7 @@ class Rollout(Cluster):
 
     def versions(self, names='abc'):
         """Returns CURRENT/GOOD of each node."""
-        found = (re.search(r'runs version (\d).*known good version is (\d)', self.engset('status', name)) for name in names)
+        found = (re.search(r'running version (\d).*known good version is (\d)', self.engset('status', name)) for name in names)
         return ' '.join(f'{one[1]}/{one[2]}' if one else 'busy' for one in found)
 
     def upgrade_until(self, name):

@@ -42,7 +42,7 @@ class Case(Node):
         return self.do('call', name, 'get', status=None).strip()
 
     def current(self):
-        return int(re.search(r'runs version (\d+)|$', self.do('status'))[1] or 0)
+        return int(re.search(r'running version (\d+)|$', self.do('status'))[1] or 0)
 
     def restart(self):
         self.node.terminate()
@@ -137,7 +137,7 @@ class Losses(Case):
 
 class Setup(Case):
     HOOK = '''static int own(void) { return VERSION[0] - '0'; }
-        static int (**hook(void))(void) { return es_persistent("hook", sizeof(int (*)(void))); }
+        static int (**hook(void))(void) { return (void *)es_persistent_typed(hook, uintptr_t); }
         static es_err setup(void) { *hook() = own; return VERSION[0] == '2' ? es_fail(ES_EINVAL, "bad") : ES_OK; }
         ''' + till(code='return es_reply((*hook())());')
     CACHE = '''ES_ATOMS(cache);
@@ -382,7 +382,7 @@ class Reload(Case):
         self.do('upgrade', 4, '--reload-config')
         self.fall_back()
         self.assertEqual(self.values()[0], 'a')
-        self.soon(lambda: 'files now differ' in self.log() and 'runs version 3' in self.do('status') and 'under way' not in self.do('status'))
+        self.soon(lambda: 'files now differ' in self.log() and 'running version 3' in self.do('status') and 'under way' not in self.do('status'))
         self.assertNotIn('differ', self.do('rollback', 3))
         self.assertEqual(self.values()[0], 'a')
         self.do('rollback', 2)

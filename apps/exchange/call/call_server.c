@@ -24,7 +24,7 @@ typedef struct {
     int64_t timer_ms;   /* when; INT64_MAX: there is no timer */
     int64_t arrived_ns; /* when the INVITE came; 0: the call is answered, or began in another process */
     bool is_watched;    /* by `recovery` */
-    bool is_member;     /* of the group exchange_calls */
+    bool is_member;     /* by exchange_calls_join() */
 } connection;
 
 static void connection_wake_at(connection *self, int64_t deadline_ms)
@@ -45,7 +45,7 @@ static void connection_join(connection *self, es_atom how)
     es_term ancestors = exchange_ancestors(es_self());
     exchange_note(how, of_call, self->key, es_self(), ancestors);
     es_drop(ancestors);
-    if (!self->is_member && es_join(exchange_calls, es_self()) != ES_OK)
+    if (!self->is_member && exchange_calls_join() != ES_OK)
         es_exit(es_am_system_limit);
     self->is_member = true;
 }
@@ -60,7 +60,7 @@ static void connection_report(connection *self, const struct call *c)
         es_send(board, ES_TUPLE(lost, c->lost == crashed ? own : other));
     if (self->is_member && call_is_released(c)) {
         exchange_note(over, self->key);
-        es_leave(exchange_calls, es_self());
+        exchange_calls_leave();
         self->is_member = false;
     }
 }

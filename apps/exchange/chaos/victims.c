@@ -26,7 +26,7 @@ static int bag_draw(struct bug_bag *bag)
 int victims_draw(es_pid *out, int most)
 {
     int64_t count;
-    es_pid *calls = exchange_members(exchange_calls, &count);
+    es_pid *calls = exchange_calls_list(&count);
     int found = 0;
     while (count > 0 && found < most)
         out[found++] = calls[es_random() % (uint64_t)count];

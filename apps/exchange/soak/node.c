@@ -60,7 +60,7 @@ static es_pid supervisor_of_kind(es_atom kind)
     es_info info = {.parent = es_whereis(es_atom_equal(kind, front) ? listener : kind)};
     if (es_atom_equal(kind, partition)) {
         int64_t count;
-        es_pid *calls = exchange_members(exchange_calls, &count);
+        es_pid *calls = exchange_calls_list(&count);
         info.parent = count > 0 ? calls[es_random() % (uint64_t)count] : ES_NO_PID;
         es_free(calls);
     } else if (!es_atom_equal(kind, front)) {
@@ -128,7 +128,7 @@ static es_term soak_figures(es_term arguments)
     clock_gettime(CLOCK_REALTIME, &now);
     exchange_note(wall_us, (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000);
     es_node_info_get(&info);
-    return es_keep(ES_TUPLE(es_members(exchange_calls, NULL, 0), info.processes, es_timer_count()));
+    return es_keep(ES_TUPLE(exchange_calls_count(), info.processes, es_timer_count()));
 }
 ES_EXPORT(soak, figures, 0, soak_figures);
 

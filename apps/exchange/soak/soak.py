@@ -90,7 +90,7 @@ class Soak:
 
     def version_of(self, node: Node) -> str:
         found = self.stage.until(f'node {node.name} tells its version',
-                                 lambda: re.search(r'runs version (\S+\d)', self.stage.command(node, 'status')[1]))
+                                 lambda: re.search(r'running version (\S+\d)', self.stage.command(node, 'status')[1]))
         return str(found[1])
 
     def change(self, node: Node, what: str, is_done: Callable[[], bool], *command: str) -> None:

@@ -115,7 +115,7 @@ class Upgrade(Scene):
         self.await_log('version 3.0.0 is refused, and 2.0.0 runs again')
         self.await_log('version 3.0.0 is retired')
         status: str = self.until('the status says why', lambda: re.search('3.0.0 *refused: it has crashed', self.give('status'))).string
-        require('runs version 2.0.0' in status, 'version 2 does not run')
+        require('running version 2.0.0' in status, 'version 2 does not run')
         return status
 
     def check_rollback(self) -> dict[str, Call]:

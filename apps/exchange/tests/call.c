@@ -81,6 +81,6 @@ SIMULATED_STORY(a_caller_may_try_again_with_its_call_id_while_a_telephone_is_sil
     EXPECT(hears(&b, "ACK ") && hears(&a, "SIP/2.0 488 "));
     says_in_call(&a, "ACK", 1, heard(&a, "To:", to));
     calls(&a, "anna", 2, "");
-    EXPECT(hears(&b, "INVITE ") && es_members(exchange_calls, NULL, 0) == 1);
+    EXPECT(hears(&b, "INVITE ") && exchange_calls_count() == 1);
     close_exchange();
 }

@@ -73,8 +73,7 @@ if get_option('b_sanitize') == 'none'
   test('exchange/office', find_program('office/play.py'), args: exchange_at_work, suite: 'exchange', env: test_env, timeout: 480)
 endif
 if sipp.found()
-  # By its path in earlier releases, which is a link.
-  test('exchange/cluster', find_program('../../../scripts/exchange-cluster'), args: [exchange_at_work, '', engset_command], suite: 'exchange', env: test_env, timeout: 180)
+  test('exchange/cluster', find_program('../soak/failover.py'), args: [exchange_at_work, '', engset_command], suite: 'exchange', env: test_env, timeout: 180)
 endif
 if sipp.found() and jansson.found()
   test('exchange/doctor', find_program('doctor.py'), args: [exchange_at_work, engset_command], depends: engset_observe,

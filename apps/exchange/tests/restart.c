@@ -277,7 +277,7 @@ REAL_STORY(a_dialog_of_format_1_without_its_partner_gets_a_bye, 1, "")
     open_exchange();
     EXPECT(hears(&a, "BYE "));
     answers(&a, "200 OK");
-    while (es_members(exchange_calls, NULL, 0) > 0)
+    while (exchange_calls_count() > 0)
         es_sleep(1);
     close_exchange();
 }

@@ -39,7 +39,7 @@ static void unregisters(struct phone *b)
 static void expect_nothing_left(void)
 {
     es_sleep(70000);
-    EXPECT(es_members(exchange_calls, NULL, 0) == 0 && es_table_size(exchange_store) == 0);
+    EXPECT(exchange_calls_count() == 0 && es_table_size(exchange_store) == 0);
     close_exchange();
 }
 

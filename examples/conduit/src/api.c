@@ -21,10 +21,8 @@ static ES_CHECKED bool body_parse(es_http *request, json_t **out)
     es_bin text;
     if (es_http_try_body(request, &text) != ES_OK)
         return false;
-    const char *start = (const char *)text.data;
-    const size_t mark_bytes = strncmp(start, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
     json_error_t error;
-    *out = json_loadb(start + mark_bytes, text.size - mark_bytes, JSON_REJECT_DUPLICATES, &error);
+    *out = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
     if (!*out)
         return api_reject(request, 422, "the body is not JSON: %s", error.text);
     es_must(es_own(*out, body_free));

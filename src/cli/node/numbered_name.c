@@ -48,8 +48,7 @@ void esi_numbered_name_release(void)
     number_socket = -1;
 }
 
-/* ES_ETAKEN: another command has the number. ES_EOS: a sandbox allows no such socket. Watchers of earlier releases
- * use the same addresses. */
+/* ES_ETAKEN: another command has the number. ES_EOS: a sandbox allows no such socket. */
 static es_err number_reserve(int number)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};

@@ -9,6 +9,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/text_file.h"
 #include "cluster/discover/srv.h"
 #include "platform/clock.h"
 
@@ -36,15 +37,17 @@ static void take_line(const char *line, size_t length, esi_found_node *found, vo
 
 es_err esi_names_in_file(const char *path, esi_found_node *found, void *state)
 {
-    static const char mark[] = "\xef\xbb\xbf"; /* the byte order mark that some editors write */
     es_term content = es_none();
     es_bin text = {0};
     es_err error = es_file_read_all(path, &content);
     if (error != ES_OK || !es_get_bin(content, &text))
         return error;
-    const char *at = (const char *)text.data, *end = at + text.size;
-    if ((size_t)text.size >= sizeof mark - 1 && memcmp(at, mark, sizeof mark - 1) == 0)
-        at += sizeof mark - 1;
+    const struct esi_text_file file = esi_text_file_read(text.data, text.size);
+    if (file.is_binary) {
+        es_drop(content);
+        return es_fail(ES_ESYNTAX, "%s " ESI_TEXT_FILE_IS_BINARY, path);
+    }
+    const char *at = file.text, *end = at + file.size;
     while (at < end) {
         const char *feed = memchr(at, '\n', (size_t)(end - at)), *stop = feed ? feed : end;
         take_line(at, (size_t)(stop - at), found, state);

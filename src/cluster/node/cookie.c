@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "base/assert.h"
 #include "base/secret_file.h"
+#include "base/text_file.h"
 #include "cluster/node/identity.h"
 #include "platform/environment.h"
 #include "platform/platform.h"
@@ -106,7 +107,7 @@ static const char *cookie_difference(const char *text, size_t size, size_t lengt
         return printable == length
                    ? NULL
                    : "has whitespace after the cookie, which Erlang keeps and this node ignores: remove it";
-    if (size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
+    if (esi_text_file_read(text, size).has_mark)
         return "begins with a byte order mark, so Erlang rejects it: save it as ASCII, on all nodes";
     if (end > printable && end < length)
         return "has a second line, so Erlang rejects it: keep only the first, on all nodes";

@@ -32,16 +32,14 @@ enum esi_lease_phase {
 
 enum {
     ESI_STATUS_HOLDS = 1,
-    ESI_STATUS_FREE = 2,     /* the sender's vote is not bound */
-    ESI_STATUS_ELIGIBLE = 4, /* it is in contact with a majority, and would run the copy */
-    ESI_STATUS_STEADY = 8,   /* for 1.5 leases it has been eligible, and that majority has voted */
-    ESI_STATUS_REPLY = 16,   /* this status gets no reply */
-    ESI_STATUS_VOTES = 32,   /* the sender is no longer new, and does not abstain */
-    /* Older nodes neither send nor read these two. */
-    ESI_STATUS_STARTING = 64, /* its copy is in its init */
-    ESI_STATUS_LEAVES = 128,  /* it is drained, or stops in order */
-    /* Engset 0.3.0 does not send this one. */
-    ESI_STATUS_KNOWS_FORMAT_2 = 256, /* of the store of entities */
+    ESI_STATUS_FREE = 2,             /* the sender's vote is not bound */
+    ESI_STATUS_ELIGIBLE = 4,         /* it is in contact with a majority, and would run the copy */
+    ESI_STATUS_STEADY = 8,           /* for 1.5 leases it has been eligible, and that majority has voted */
+    ESI_STATUS_REPLY = 16,           /* this status gets no reply */
+    ESI_STATUS_VOTES = 32,           /* the sender is no longer new, and does not abstain */
+    ESI_STATUS_STARTING = 64,        /* its copy is in its init */
+    ESI_STATUS_LEAVES = 128,         /* it is drained, or stops in order */
+    ESI_STATUS_KNOWS_FORMAT_2 = 256, /* of entities; always set, since Engset 0.8.0 waits for it */
 };
 
 /* A number that is 0 means none. */

@@ -125,7 +125,7 @@ static es_atom node_of(es_term to)
     return node;
 }
 
-/* Sends a reply or a priority message, without back-pressure. Older releases get it without `flags`
+/* Sends a reply or a priority message, without back-pressure. A node without that form gets it without `flags`
  * (conn/encode.c). */
 static es_err remote_to_alias(uint64_t conn, es_ref to, es_term message, int64_t timeout_ms, int flags)
 {

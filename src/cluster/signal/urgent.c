@@ -2,8 +2,8 @@
  *
  * One process for each peer makes that connection, writes to it, and probes it. The process ends when a probe
  * gets no answer in time, or with the main connection. The next message starts another one, whose socket has
- * no back-off. Messages take the main connection while no urgent one is up: so they also reach an older node,
- * and one that accepts no connections. */
+ * no back-off. Messages take the main connection while no urgent one is up: so they also reach a node that
+ * accepts no connections. */
 #include "cluster/signal/urgent.h"
 
 #include <endian.h>

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/text_file.h"
 #include "contract/compiler/c_names.h"
 #include "contract/compiler/check.h"
 #include "contract/compiler/compile.h"
@@ -14,7 +15,8 @@
 #include "contract/compiler/moved_endpoints.h"
 
 /* Reads a whole file. Returns NULL and the cause if that fails. */
-static char *read_text(struct esi_compiler *compiler, const char *path, size_t *length, const char **cause)
+static const char *read_text(struct esi_compiler *compiler, const char *path, size_t *length,
+                             const char **cause)
 {
     FILE *file = fopen(path, "rb");
     if (!file) {
@@ -27,13 +29,15 @@ static char *read_text(struct esi_compiler *compiler, const char *path, size_t *
     (void)fclose(file); /* it was only read */
     if (!*cause && *length > ESI_FILE_MAX)
         *cause = "it is larger than 1 MB";
-    if (!*cause && memchr(text, '\0', *length))
-        *cause = "it is UTF-16, or no text: save it as UTF-8";
-    if (!*cause && *length >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark */
-        text += 3;
-        *length -= 3;
+    if (*cause)
+        return NULL;
+    const struct esi_text_file content = esi_text_file_read(text, *length);
+    if (content.is_binary) {
+        *cause = "it " ESI_TEXT_FILE_IS_BINARY;
+        return NULL;
     }
-    return *cause ? NULL : text;
+    *length = content.size;
+    return content.text;
 }
 
 static struct esi_file *find_file(const struct esi_compiler *compiler, const char *path)

@@ -19,7 +19,7 @@ bool esi_entity_end_is_planned(es_term reason);
  * tells whether its start is over; that pointer may be NULL. */
 struct esi_stored *esi_entity_stored(bool *has_served);
 
-/* Is it known that the calling entity's server has no .info? A binary of 0.5.0 or earlier does not tell. */
+/* Does the calling entity's server lack .info? */
 bool esi_entity_lacks_info(void);
 
 /* Asks an entity to stop after the messages that wait for it now. */

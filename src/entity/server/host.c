@@ -162,7 +162,7 @@ static void host_on_call(struct host *h, es_term from, es_term request)
         esi_route_note_stopped(h->directory, pid);
         es_reply_to(from, es_am_ok);
     } else {
-        es_reply_to(from, ES_TUPLE(not_done, ESI_UNKNOWN_HOST_CALL));
+        es_reply_to(from, ES_TUPLE(not_done, "the request must be {call, Key, Request, Timeout}"));
     }
 }
 

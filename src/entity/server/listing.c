@@ -79,9 +79,6 @@ static es_err fetch_ask(es_literal to, es_literal request, int64_t timeout_ms, e
         es_fail(error, "%s", error == ES_ETIMEOUT ? "its store did not respond in time" : es_strerror(error));
     else if (es_match(answer, ES_TUPLE(es_am_ok, &page)) && es_list_length(page) >= 0)
         *out = es_keep(page);
-    else if (es_match(answer, ES_TUPLE(not_done, ESI_UNKNOWN_HOST_CALL)))
-        error =
-            es_fail(ES_EPROTO, "the listed nodes that answer run an Engset that cannot list: upgrade one");
     else if (es_match(answer, ES_TUPLE(not_done, &text)))
         error = es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
     else if (es_match(answer, ES_TUPLE(locked, &text)))
@@ -121,7 +118,7 @@ static es_err fetch_from_contacts(const struct fetch *f, int64_t attempt_ms, es_
         const es_err error = fetch_ask(ESI_TO(ES_AT(f->service->host, node)), request, wait_ms, out);
         if (error == ES_OK || error == ES_ENOMEM)
             return error;
-        if (error == ES_EBUSY || (error == ES_EPROTO && result != ES_EBUSY)) {
+        if (error == ES_EBUSY) {
             result = error;
             snprintf(cause, sizeof cause, "%s: %s", es_atom_text(node), es_last_detail());
         }

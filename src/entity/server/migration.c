@@ -1,39 +1,25 @@
 /* migration.c - checks that all listed nodes know format 2, and then asks a writer to migrate the store.
  *
- * A node may still be replaced by an older one between the two steps. That one refuses each row that has an alarm or
- * an outbox, by the row's format, and the store refuses it at its next connection. */
+ * A node does not know it while it runs a version of the program whose own .store lacks `migrate`. */
 #include "entity/server/migration.h"
 
 #include <engset/cluster.h>
 #include "entity/store/writer.h"
 
-ES_ATOMS(status, nodes, format, knew_format_2, migrate, locked, membership);
+ES_ATOMS(status, nodes, format, migrate, locked, membership);
 
 enum { ANSWER_MS = 2000, LOCKED_TRIES = 8, LOCKED_PAUSE_MS = 100 };
 
-/* A node that is down counts as what it was when this one last heard of it. */
-static bool migration_node_knew(const struct esi_entities *service, es_atom node)
-{
-    bool knew = false;
-    return es_try_ask(service->process, ES_TUPLE(knew_format_2, node), ANSWER_MS, &knew) == ES_OK && knew;
-}
-
+/* A node that is down is no obstacle: it serves no request. */
 static es_err migration_check_node(const struct esi_entities *service, es_atom node)
 {
-    es_term answer = es_none();
-    int64_t known = 0;
+    int64_t known = ESI_ENTITIES_FORMAT;
     if (es_atom_equal(node, es_node_name()))
         return ES_OK;
-    const es_err error = es_try_call(ES_AT(service->host, node), format, ANSWER_MS, &answer);
-    const bool knows = error == ES_OK && es_get_int64(answer, &known) && known >= ESI_ENTITIES_FORMAT;
-    es_drop(answer);
-    if (knows || (error != ES_OK && migration_node_knew(service, node)))
+    const es_err error = es_try_ask(ES_AT(service->host, node), format, ANSWER_MS, &known);
+    if (error != ES_OK || known >= ESI_ENTITIES_FORMAT)
         return ES_OK;
-    if (known)
-        return es_fail(ES_EBUSY, "%.80s has opened no .store that has `migrate`: update it",
-                       es_atom_text(node));
-    return es_fail(ES_EBUSY, "all listed nodes must run Engset 0.4.0 or later, and %.80s %s",
-                   es_atom_text(node), error == ES_OK ? "is older: update it" : "does not answer: start it");
+    return es_fail(ES_EBUSY, "%.80s has opened no .store that has `migrate`: update it", es_atom_text(node));
 }
 
 /* Each elastic member knows format 2. */

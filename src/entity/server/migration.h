@@ -4,7 +4,7 @@
 
 #include "entity/server/stored.h"
 
-/* A host answers the call `format` with this. One of Engset 0.3.0 refuses that call. */
+/* A host replies to the call `format` with this, or with 1 if its store lacks `migrate`. */
 enum { ESI_ENTITIES_FORMAT = 2 };
 
 /* Returns at once if the store is migrated. The detail of an error names `feature`. Errors as in engset/entity.h.

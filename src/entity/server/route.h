@@ -17,17 +17,14 @@
  * and send it {send, Key, Message}. A Result is {ok, Reply}, {error, Reason}, {not_done, Text}, `timeout`, or, but
  * for `call`, `moved`.
  *
- * A router also sends the host {locate, Shard, Asker}. Asker is its own host, and gets {located, Shard, Host, Pid};
- * a host of 0.3.0 sends nothing. The router then makes its calls for that shard to Pid, the shard host. Messages still
+ * A router also sends the host {locate, Shard, Asker}. Asker is its own host, and gets {located, Shard, Host, Pid}.
+ * The router then makes its calls for that shard to Pid, the shard host. Messages still
  * go to the host, and no call may overtake one. So after a message the calls go to the host too, until one is
  * answered. A connection keeps only the order of each sender's signals, so the sender waits for an answer of its own. */
 #ifndef ENTITY_SERVER_ROUTE_H
 #define ENTITY_SERVER_ROUTE_H
 
 #include "entity/server/directory.h"
-
-/* With this text the host of each version rejects a call that it does not know. */
-#define ESI_UNKNOWN_HOST_CALL "the request must be {call, Key, Request, Timeout}"
 
 /* Returns whether `call` is one of those with a Result. */
 bool esi_route_is_relayed(es_term call);

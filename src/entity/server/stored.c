@@ -227,7 +227,7 @@ static bool stored_may_keep_row(const struct esi_stored *stored, const void *sta
 }
 
 /* Writes the next row, which the caller owns; none: there is to be no row. A missing row stands for the zeroed state.
- * An entity with an alarm has a row, so that it is listed, and that an older Engset refuses it. */
+ * An entity with an alarm has a row, so that it is listed. */
 static es_err stored_next_row(const struct esi_stored *stored, const void *state, es_term *row)
 {
     *row = es_none();

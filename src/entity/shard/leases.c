@@ -179,15 +179,3 @@ bool esi_leases_node_has(const struct esi_leases *l, int node, int64_t flags, in
     const struct esi_ranked_lease *any = l->shards;
     return esi_lease_node_has(&any->lease, any->rank_of[node], flags, now_ns);
 }
-
-bool esi_leases_node_is_unheard(const struct esi_leases *l, int node)
-{
-    const struct esi_ranked_lease *any = l->shards;
-    return any->lease.peers[any->rank_of[node]].status.incarnation == 0;
-}
-
-bool esi_leases_node_knows_format_2(const struct esi_leases *l, int node)
-{
-    const struct esi_ranked_lease *any = l->shards;
-    return any->lease.peers[any->rank_of[node]].status.flags & ESI_STATUS_KNOWS_FORMAT_2;
-}

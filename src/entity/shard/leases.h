@@ -48,10 +48,4 @@ int esi_leases_holder(const struct esi_leases *l, int shard, int64_t now_ns);
 /* Returns whether `node` is this one or in contact with it, and has all `flags`, which concern the whole node. */
 bool esi_leases_node_has(const struct esi_leases *l, int node, int64_t flags, int64_t now_ns);
 
-/* Returns what the last status of another node has said, however long ago that was. */
-bool esi_leases_node_knows_format_2(const struct esi_leases *l, int node);
-
-/* Returns true if no status of `node` has ever arrived. */
-bool esi_leases_node_is_unheard(const struct esi_leases *l, int node);
-
 #endif

@@ -1,8 +1,8 @@
 /* entity/shard/outage.h - finds out whether this node alone lacks the store. Only then does it give up its shards.
  *
  * A node that lacks it asks the other voters four times a second, with {store_down, Node}. Each tries its own
- * connection, and if that works answers {store_up, Id}. Each message may be lost. A node of Engset 0.3.0 does not
- * answer. Call from: the service's process. */
+ * connection, and if that works answers {store_up, Id}. Each message may be lost.
+ * Call from: the service's process. */
 #ifndef ENTITY_SHARD_OUTAGE_H
 #define ENTITY_SHARD_OUTAGE_H
 

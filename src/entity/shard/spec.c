@@ -4,6 +4,7 @@
 #include <engset/application.h>
 #include <engset/logger.h>
 #include <string.h>
+#include "base/removed_field.h"
 #include "behaviour/part.h"
 #include "entity/row.h"
 #include "entity/shard/record.h"
@@ -38,6 +39,8 @@ es_err esi_entities_check(const es_entities_spec *spec)
     const struct esi_part *server = spec->server ? esi_part_of(spec->server) : NULL;
     if (!server || server->kind != ESI_PART_SERVER)
         return es_fail(ES_EINVAL, ".server must be the address of an ES_SERVER()");
+    if (spec->esi_removed)
+        return es_fail(ES_EINVAL, ESI_REMOVED_FIELD);
     if (spec->shards < 0 || spec->shards > ESI_SHARDS_MAX)
         return es_fail(ES_EINVAL, ".shards must be from 0 to %d", ESI_SHARDS_MAX);
     if (spec->idle_ms < 0 && spec->idle_ms != ES_INFINITY)
@@ -115,7 +118,7 @@ es_err esi_entities_read_database(const es_entities_spec *spec, enum esi_service
     return ES_OK;
 }
 
-/* A released program may have a setting of that name for another purpose, but none is elastic. */
+/* In the other modes the application may use that key for itself. */
 es_err esi_entities_read_connections(const es_entities_spec *spec, enum esi_service_mode mode, int32_t *out)
 {
     es_term value = es_none();

@@ -63,8 +63,7 @@ static es_err query_migrate(const struct query *q)
     if (error != ES_OK)
         return error;
     if (!atomic_exchange(&q->service->is_migrated, true))
-        es_log(ES_LOG_NOTICE, "service %s: its store now has format 2, and rejects Engset 0.3.0",
-               es_atom_text(q->service->name));
+        es_log(ES_LOG_NOTICE, "service %s: its store now has format 2", es_atom_text(q->service->name));
     return query_answer(q, ES_T(es_am_ok));
 }
 

@@ -35,7 +35,6 @@ struct esi_attachment {
  * monitors are told: see the tests of PRC-25 and MON-22. */
 enum {
     ESI_ATTACHMENT_NAME = 1,
-    ESI_ATTACHMENT_GROUP,
     ESI_ATTACHMENT_CHAN_WAITER, /* its channels: chan/waiter.h */
     ESI_ATTACHMENT_DESCRIPTOR,
     /* of es_notify_fd(); the key's id is the descriptor's number */

@@ -34,19 +34,18 @@ static struct {
 
 es_err esi_canary_name_only_listener(struct esi_release_request *request)
 {
-    enum { LISTENERS_MAX = 64, NAMES_BYTES = 140 };
-    es_pid pids[LISTENERS_MAX];
+    enum { NAMES_BYTES = 140 };
+    es_pid pid;
     char bytes[NAMES_BYTES];
     struct esi_text names;
     es_atom name = {0};
     int count = 0;
     esi_text_init(&names, bytes, sizeof bytes);
-    const int64_t found = esi_listeners(pids, LISTENERS_MAX);
-    for (int64_t i = 0; i < found && i < LISTENERS_MAX; i++) {
+    const es_term listeners = esi_listeners();
+    for (es_term rest = listeners; es_match(rest, ES_CONS(ES_TUPLE(&pid, ES_ANY), &rest));) {
         es_info info;
-        const struct esi_part *part = es_process_info(pids[i], &info)
-                                          ? esi_version_part_by_main(esi_version_current, info.function)
-                                          : NULL;
+        const struct esi_part *part =
+            es_process_info(pid, &info) ? esi_version_part_by_main(esi_version_current, info.function) : NULL;
         if (!part)
             continue;
         name = info.name;
@@ -54,6 +53,7 @@ es_err esi_canary_name_only_listener(struct esi_release_request *request)
         esi_text_str(&names, name.w ? es_atom_text(name) : part->name);
         esi_text_str(&names, name.w ? "" : " (it needs a .name)");
     }
+    es_drop(listeners);
     if (count == 0)
         return es_fail(ES_EINVAL, "--canary needs a listener: name a server with --proxy");
     if (count > 1 || !name.w)

@@ -3,6 +3,7 @@
 #include "upgrade/canary/proxy.h"
 #include "platform/clock.h"
 
+#include <engset/registry.h>
 #include <engset/link.h>
 #include <engset/receive.h>
 #include "base/map.h"
@@ -13,7 +14,7 @@
 
 ES_ATOM(proxy_tag, "$proxy");
 ES_ATOM(tick, "$proxy_tick");
-ES_ATOMS(engset_proxies);
+ES_ATOM(last_proxies, "$proxies"); /* a registry, and its only group */
 
 enum { NO_SIDE = -1 };
 #define UNANSWERED_MAX_NS (INT64_C(3600) * ESI_NS_PER_S) /* then the proxy forgets a call */
@@ -37,9 +38,11 @@ struct proxy {
     struct esi_list by_age;
 };
 
-es_atom esi_proxy_group(void)
+es_term esi_proxies_left(void)
 {
-    return engset_proxies;
+    es_term members = es_nil();
+    ESI_RETRY(es_registry_members(last_proxies, last_proxies, &members));
+    return members;
 }
 
 /* ---- calls ---- */
@@ -129,7 +132,7 @@ static void proxy_execute(struct proxy *p, enum esi_proxy_command command, enum 
     if (command == ESI_PROXY_LAST) {
         esi_routing_table_close(p->table);
         p->last_side = (int)side;
-        (void)!es_join(engset_proxies, es_self());
+        (void)!es_registry_join(last_proxies, last_proxies, es_nil());
     }
 }
 

@@ -21,7 +21,7 @@ enum esi_proxy_command {
 /* Sends a command to the proxy. Returns when the proxy has executed it, or has ended. Process only. */
 void esi_proxy_control(es_pid proxy, enum esi_proxy_command command, enum esi_side side, es_pid pid);
 
-/* The group of the proxies after ESI_PROXY_LAST. */
-es_atom esi_proxy_group(void);
+/* Returns the list [{Pid, _}] of the proxies after ESI_PROXY_LAST, which the caller owns. Process only. */
+es_term esi_proxies_left(void);
 
 #endif

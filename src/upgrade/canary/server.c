@@ -22,7 +22,7 @@
 #include "upgrade/steps/renames.h"
 #include "upgrade/trial/responses.h"
 
-enum { ANSWERS_MS = 1000, PROXIES_MAX = 64, PERCENT = 100 };
+enum { ANSWERS_MS = 1000, PERCENT = 100 };
 
 static struct {
     bool runs;
@@ -293,11 +293,15 @@ static es_err trial_end_step(void)
 /* Proxies of earlier trials may still stand for the service. */
 static int64_t trial_proxies(void)
 {
-    es_pid earlier[PROXIES_MAX];
     es_info current, other;
-    int64_t count = es_members(esi_proxy_group(), earlier, PROXIES_MAX), same = 1;
-    for (int64_t i = 0; i < count && i < PROXIES_MAX && es_process_info(trial.proxy, &current); i++)
-        same += es_process_info(earlier[i], &other) && strcmp(current.label, other.label) == 0;
+    es_pid pid;
+    int64_t same = 1;
+    if (!es_process_info(trial.proxy, &current))
+        return same;
+    const es_term earlier = esi_proxies_left();
+    for (es_term rest = earlier; es_match(rest, ES_CONS(ES_TUPLE(&pid, ES_ANY), &rest));)
+        same += es_process_info(pid, &other) && strcmp(current.label, other.label) == 0;
+    es_drop(earlier);
     return same;
 }
 

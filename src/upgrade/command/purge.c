@@ -42,7 +42,7 @@ static es_err purge_unload(struct esi_version *version, bool may_unmap)
     const char *obstacle;
     version->may_unmap = may_unmap;
     if (may_unmap)
-        esi_setup_release(esi_version_span(version), version->setup);
+        esi_setup_release(version->setup);
     es_err error = esi_version_unload(version, &obstacle);
     if (error == ES_OK && may_unmap)
         purge_log_unloaded(version->name, obstacle);
@@ -52,9 +52,9 @@ static es_err purge_unload(struct esi_version *version, bool may_unmap)
     return error;
 }
 
-static enum esi_holders_scope purge_scope(struct esi_span span, struct esi_setup_runs setup)
+static enum esi_holders_scope purge_scope(struct esi_setup_runs setup)
 {
-    return esi_setup_has_survivor(span, setup) ? ESI_HOLDERS_WITH_SETUP : ESI_HOLDERS_ALL;
+    return esi_setup_has_survivor(setup) ? ESI_HOLDERS_WITH_SETUP : ESI_HOLDERS_ALL;
 }
 
 /* ---- by command ---- */
@@ -126,7 +126,7 @@ static es_err purge_check_holders(const char *name, struct esi_span span, struct
         p.lists = round == ROUNDS || (!kills && holders > p.unknown);
         p.unknown = 0;
         p.pointing = 0;
-        holders = esi_holders_find(span, purge_scope(span, setup), ANSWER_MS, purge_found, &p);
+        holders = esi_holders_find(span, purge_scope(setup), ANSWER_MS, purge_found, &p);
         if (holders == 0)
             break;
         if (!p.lists && (kills || holders == p.unknown))
@@ -157,7 +157,7 @@ static es_err purge_retired(struct esi_retired *retired, bool kills)
     es_err error = purge_check_holders(name, retired->objects.span, retired->setup, kills);
     if (error != ES_OK)
         return error;
-    esi_setup_release(retired->objects.span, retired->setup);
+    esi_setup_release(retired->setup);
     error = esi_version_unload_retired(retired, &obstacle);
     if (error == ES_OK)
         purge_log_unloaded(name, obstacle);
@@ -266,7 +266,7 @@ static bool purge_may_unmap(const struct esi_version *version)
     const struct esi_span span = esi_version_span(version);
     if (!esi_release_options.auto_purge || esi_setup_may_have_hooks(version->setup))
         return false;
-    if (esi_setup_has_survivor(span, version->setup) && purge_finds_holder(version, ESI_HOLDERS_WITH_SETUP))
+    if (esi_setup_has_survivor(version->setup) && purge_finds_holder(version, ESI_HOLDERS_WITH_SETUP))
         return false;
     return es_pid_is_none(esi_holders_find_stranded(span));
 }

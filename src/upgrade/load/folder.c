@@ -14,6 +14,7 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/text_file.h"
 
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
@@ -63,8 +64,7 @@ static void files_hash_all(struct esi_files *files)
 
 es_err esi_files_parse(const char *text, size_t size, struct esi_files *out)
 {
-    static const char byte_order_mark[] = "\xef\xbb\xbf";
-    size_t at = size >= 3 && memcmp(text, byte_order_mark, 3) == 0 ? 3 : 0;
+    size_t at = size - esi_text_file_read(text, size).size;
     out->count = 0;
     for (int number = 1; at < size; number++) {
         const char *line = text + at, *end = memchr(line, '\n', size - at);

@@ -3,7 +3,7 @@
  *
  * Timers and messages hold only terms, and the runtime copies types of struct messages and texts for the log.
  * So the holders are processes, conversations and threads of es_blocking(). The search does not find a
- * pointer in memory of malloc() or es_persistent(), in a local variable of other code, or in a thread of the
+ * pointer in memory of malloc() or es_persistent_typed(), in a local variable of other code, or in a thread of the
  * program. */
 #ifndef UPGRADE_LOAD_HOLDERS_H
 #define UPGRADE_LOAD_HOLDERS_H

@@ -114,6 +114,7 @@ static es_err module_explain(const char *name, const char *path)
 {
     static const char guarded_library[] = "libengset-guarded.so"; /* dlopen() refuses it */
     static const char symbol_version[] = "version `ENGSET_";
+    static const char released_symbol[] = ", version ENGSET_"; /* follows "undefined symbol: NAME" */
     const char *cause = dlerror();
     if (strncmp(cause, path, strlen(path)) == 0)
         cause += strlen(path) + strspn(cause + strlen(path), ": ");
@@ -131,6 +132,8 @@ static es_err module_explain(const char *name, const char *path)
                        "--restart), or recompile it",
                        name, (int)strspn(needed, "0123456789."), needed, ES_VERSION_MAJOR, ES_VERSION_MINOR);
     }
+    if (strstr(cause, released_symbol))
+        return es_fail(ES_EINVAL, "%s was compiled for an older Engset (%s): compile it again", name, cause);
     /* The loader takes back the space for static thread-locals only from the object that it has loaded
      * last. */
     const char *advice =

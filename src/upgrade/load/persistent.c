@@ -1,4 +1,4 @@
-/* persistent.c - es_persistent(): named memory that outlives the versions of a module. */
+/* persistent.c - es_persistent_typed(): named memory that outlives the versions of a module. */
 #include <engset/code.h>
 
 #include <pthread.h>
@@ -34,7 +34,7 @@ static struct persistent *persistent_find(const char *name, size_t name_bytes, s
     return p;
 }
 
-void *es_persistent(const char *name, size_t size_bytes)
+void *esi_persistent(const char *name, size_t size_bytes)
 {
     size_t name_bytes = strlen(name) + 1; /* a wild pointer faults without the lock */
     uint32_t before = esi_uninterrupted_lock(&lock);

@@ -1,4 +1,4 @@
-/* upgrade/load/persistent.h - lists the memory of es_persistent(). */
+/* upgrade/load/persistent.h - lists the memory of es_persistent_typed(). */
 #ifndef UPGRADE_LOAD_PERSISTENT_H
 #define UPGRADE_LOAD_PERSISTENT_H
 

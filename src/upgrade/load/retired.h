@@ -9,6 +9,7 @@
 
 /* When the .setup of a version has run. The runs of all versions are numbered from 1; 0: never, or only at the start. */
 struct esi_setup_runs {
+    int64_t group; /* the key of their processes; each load of a version has its own */
     int64_t first, last;
     bool is_of_rejected; /* the node has rejected that version, or gone back from it */
 };

@@ -4,8 +4,8 @@
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/receive.h>
+#include <engset/registry.h>
 #include <engset/table.h>
-#include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
@@ -16,20 +16,11 @@
 #include "supervise/application.h"
 
 ES_ATOMS(setup_done);
+ES_ATOM(setups, "$setups"); /* a registry, with a group for each module */
 
 static int64_t run_count;
 
 /* ---- running it ---- */
-
-/* The processes of one module are a group. */
-static es_atom setup_group(struct esi_span span)
-{
-    char name[32];
-    es_atom group = es_am_undefined;
-    snprintf(name, sizeof name, "$setup_%zx", (size_t)span.start);
-    ESI_RETRY(es_atom_make(name, strlen(name), &group));
-    return group;
-}
 
 static es_next setup_ignore(void *unused, es_term message)
 {
@@ -51,7 +42,7 @@ static void setup_main(es_term start)
     es_label("setup of %.20s", application->version);
     es_trap_exit(true);
     es_set_group_leader(es_self(), master);
-    es_must(es_join(setup_group(esi_version_span(esi_version_at(address))), es_self()));
+    es_must(es_registry_join(setups, esi_version_at(address)->setup.group, es_nil()));
     esi_version_deputy = es_self().id;
     const es_err error = application->setup();
     const char *cause = es_last_error() == error ? es_last_detail() : es_strerror(error);
@@ -204,14 +195,27 @@ static bool runs_are_inherited(struct esi_setup_runs runs)
     return runs.first > 0 && runs.first <= esi_version_current->inherited_setup;
 }
 
-bool esi_setup_has_survivor(struct esi_span span, struct esi_setup_runs runs)
+/* Returns the list [{Pid, _}], which the caller owns. */
+static es_term runs_list_processes(struct esi_setup_runs runs)
 {
-    enum { CHECKED_MAX = 64 };
-    es_pid members[CHECKED_MAX];
-    const int64_t count = runs_are_inherited(runs) ? es_members(setup_group(span), members, CHECKED_MAX) : 0;
-    bool has_survivor = count > CHECKED_MAX; /* that only costs a search */
-    for (int64_t i = 0; i < count && !has_survivor; i++)
-        has_survivor = esi_setup_keeps_name(members[i]);
+    es_term members = es_nil();
+    ESI_RETRY(es_registry_members(setups, runs.group, &members));
+    return members;
+}
+
+static bool process_survives(es_pid pid, struct esi_setup_runs runs)
+{
+    return runs_are_inherited(runs) && esi_setup_keeps_name(pid);
+}
+
+bool esi_setup_has_survivor(struct esi_setup_runs runs)
+{
+    const es_term processes = runs_list_processes(runs);
+    bool has_survivor = false;
+    es_pid pid;
+    for (es_term rest = processes; !has_survivor && es_match(rest, ES_CONS(ES_TUPLE(&pid, ES_ANY), &rest));)
+        has_survivor = process_survives(pid, runs);
+    es_drop(processes);
     return has_survivor;
 }
 
@@ -225,15 +229,16 @@ static void setup_terminate(es_pid pid)
         }
 }
 
-/* A survivor leaves the group, since another module may get the same address. It exits with its application. */
-void esi_setup_release(struct esi_span span, struct esi_setup_runs runs)
+/* A survivor exits with its application. */
+void esi_setup_release(struct esi_setup_runs runs)
 {
-    for (es_pid pid; es_members(setup_group(span), &pid, 1) > 0;) {
-        if (runs_are_inherited(runs) && esi_setup_keeps_name(pid))
-            ESI_RETRY(es_leave(setup_group(span), pid));
-        else
+    const es_term processes = runs_list_processes(runs);
+    es_pid pid;
+    for (es_term rest = processes; es_match(rest, ES_CONS(ES_TUPLE(&pid, ES_ANY), &rest));) {
+        if (!process_survives(pid, runs))
             setup_terminate(pid);
     }
+    es_drop(processes);
 }
 
 bool esi_setup_is_process(const es_info *process)

@@ -17,12 +17,12 @@ void esi_setup_restore(const struct esi_version *rejected, int64_t timeout_ms);
 /* May a library still call code that this .setup has given it? An older .setup cannot undo a hook that it does not know. */
 bool esi_setup_may_have_hooks(struct esi_setup_runs runs);
 
-/* Does a process of that .setup have to outlive the module at `span`? It does if the current version may have found a
+/* Does a process of that .setup have to outlive its module? It does if the current version may have found a
  * name that the process keeps alive: that of a table, or of a linked child. */
-bool esi_setup_has_survivor(struct esi_span span, struct esi_setup_runs runs);
+bool esi_setup_has_survivor(struct esi_setup_runs runs);
 
 /* Terminates the other processes before that module is unloaded, and waits for their destructors. */
-void esi_setup_release(struct esi_span span, struct esi_setup_runs runs);
+void esi_setup_release(struct esi_setup_runs runs);
 
 /* Such a process does not keep its version loaded, unless it keeps a name alive. */
 bool esi_setup_is_process(const es_info *process);

@@ -139,16 +139,16 @@ static void notes_on_kept_states(struct esi_upgrade_plan *plan, const struct esi
         esi_plan_add(plan, ESI_PLAN_STATE_KEPT, name, NULL, count, "state as it is");
 }
 
-/* Might the behaviour have an init? Compiled code does not show whether one has changed, so each gets a note. */
-static bool part_may_have_init(const struct esi_part *part)
+/* Does the behaviour have an init? Compiled code does not show whether one has changed, so each gets a note. */
+static bool part_has_init(const struct esi_part *part)
 {
-    return part->state_name && (!part->init || esi_has_callback(part->init));
+    return part->state_name && esi_has_callback(part->init);
 }
 
 static void notes_on_init(struct esi_upgrade_plan *plan, const struct esi_part *before,
                           const struct esi_part *after, int64_t count)
 {
-    if (after && (part_may_have_init(before) || part_may_have_init(after)))
+    if (after && (part_has_init(before) || part_has_init(after)))
         esi_plan_add(plan, ESI_PLAN_ROUTINE_NOTE, before->name, "init", count, "init does not run again");
 }
 

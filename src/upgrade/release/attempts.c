@@ -68,7 +68,7 @@ static void attempts_take(struct esi_attempts *attempts, char *line)
 void esi_attempts_parse(const char *text, size_t size, struct esi_attempts *out)
 {
     char line[LINE_BYTES];
-    size_t at = esi_lines_mark_bytes(text, size);
+    size_t at = esi_lines_begin(text, size);
     out->count = 0;
     if (at == size || !esi_lines_next(text, size, &at, line, sizeof line) || strcmp(line, first_line) != 0)
         return;

@@ -3,10 +3,11 @@
 
 #include <ctype.h>
 #include <string.h>
+#include "base/text_file.h"
 
-size_t esi_lines_mark_bytes(const char *text, size_t size)
+size_t esi_lines_begin(const char *text, size_t size)
 {
-    return size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    return size - esi_text_file_read(text, size).size;
 }
 
 bool esi_lines_next(const char *text, size_t size, size_t *at, char *line, size_t capacity)

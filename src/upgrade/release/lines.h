@@ -7,8 +7,8 @@
 
 #define ESI_LINE_BLANKS " \t"
 
-/* Returns the size of the byte order mark. */
-size_t esi_lines_mark_bytes(const char *text, size_t size);
+/* Returns the offset of the first line. */
+size_t esi_lines_begin(const char *text, size_t size);
 
 /* Copies the line at `*at` without the space at its end, and moves `*at` past it. False: it does not fit in
  * `capacity`, or has a zero byte. */

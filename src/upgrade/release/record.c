@@ -102,7 +102,7 @@ static es_err record_bad_line(const char *text, size_t size, int number)
 es_err esi_record_parse(const char *text, size_t size, struct esi_record *out)
 {
     char line[LINE_BYTES];
-    size_t at = esi_lines_mark_bytes(text, size), start = at;
+    size_t at = esi_lines_begin(text, size), start = at;
     out->good_count = out->refused_count = 0;
     if (at == size || !esi_lines_next(text, size, &at, line, sizeof line) || strcmp(line, first_line) != 0)
         return record_bad_line(text + start, size - start, 1);
@@ -130,7 +130,7 @@ es_err esi_record_parse_starts(const char *text, size_t size, char *out, size_t 
 {
     char line[LINE_BYTES];
     es_err error = ES_OK;
-    size_t at = esi_lines_mark_bytes(text, size), length = 0;
+    size_t at = esi_lines_begin(text, size), length = 0;
     *out = '\0';
     if (at == size || !esi_lines_next(text, size, &at, line, sizeof line) ||
         strcmp(line, ESI_STARTS_FORMAT) != 0)

@@ -2,7 +2,6 @@
 #include "upgrade/steps/certificates.h"
 
 #include <engset/link.h>
-#include <sys/param.h>
 #include "behaviour/retry.h"
 #include "listener/certificates.h"
 #include "listener/listener.h"
@@ -33,9 +32,9 @@ void esi_certificates_renew(struct esi_upgrade_plan *plan)
 {
     if (esi_served_certificates(&(struct esi_served_certificate){0}, 1) == 0)
         return;
-    const int64_t capacity = esi_listeners(NULL, 0) + 1;
-    es_pid *listeners = esi_plan_alloc(plan, (size_t)capacity * sizeof *listeners);
-    const int64_t count = esi_listeners(listeners, capacity);
-    for (int64_t i = 0; i < MIN(count, capacity); i++)
-        certificate_renew(plan, listeners[i]);
+    const es_term listeners = esi_listeners();
+    es_pid pid;
+    for (es_term rest = listeners; es_match(rest, ES_CONS(ES_TUPLE(&pid, ES_ANY), &rest));)
+        certificate_renew(plan, pid);
+    es_drop(listeners);
 }

@@ -33,7 +33,7 @@ es_err esi_step_ask_supervisor(es_pid supervisor, enum esi_transition_step step,
                          "it cannot start");
 }
 
-/* Programs of earlier releases rely on the retries of a new child with a backoff. */
+/* A new child with a backoff may be waiting for a device or a peer. */
 bool esi_step_may_fail(const struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
 {
     if (plan->is_way_back)

@@ -2,7 +2,7 @@
 """matrix.py BUILD - does the trouble of one route stay in that route, and end with its cause? This is `make overload`.
 
 It runs each cell of cell.py on the template http of BUILD and on that of the last release, without and with the deadline check.
-verdict.py has the criteria. ES_TEST_ONLY='sql/*' selects cells, and ES_RELEASES_DIR is as in tests/released/releases.py."""
+verdict.py has the criteria. ES_TEST_ONLY='sql/*' selects cells, and ES_RELEASE_PREFIX is as in tests/released/releases.py."""
 import concurrent.futures
 import os
 import pathlib
@@ -71,9 +71,9 @@ def main():
     build = pathlib.Path(sys.argv[1]).resolve()
     names = runner.chosen(cell.NAMES)
     runs = [Run(name, checks_deadline) for name in names for checks_deadline in (False, True)]
-    version = next(iter(releases.commits()))
+    version = releases.VERSION
     print(f'building Engset {version}, and then measuring {len(names)} cells, in half a minute each', flush=True)
-    last_release = Engset.installed(releases.install(version, build, 'release'))
+    last_release = Engset.installed(releases.install(build, 'release'))
     with tempfile.TemporaryDirectory() as directory:
         today = shop.Shop(Engset.built(build), pathlib.Path(directory, 'today'))
         results, released = measure([today, shop.Shop(last_release, pathlib.Path(directory, version))], runs)

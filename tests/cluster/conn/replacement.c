@@ -108,7 +108,7 @@ SIMULATED_STORY(a_node_does_not_dial_a_peer_that_is_reconnecting, "DST-23")
     EXPECT(reads_payload(later, 1));
 }
 
-/* A node of release 0.4.0 can admit an attempt and still make its own. */
+/* A peer may admit an attempt and still make its own. */
 SIMULATED_STORY(the_greater_name_wins_even_if_it_admits_the_other_attempt, "DST-23")
 {
     struct esi_handshake outgoing, incoming;

@@ -1,5 +1,4 @@
-/* failed_calls.c - proves that with ES_CLEARS_OUT a caller may drop `*out` after each failure of a call. */
-#define ES_CLEARS_OUT
+/* failed_calls.c - proves that a caller may drop `*out` after each failure of a call. */
 #include <engset.h>
 #include "../conn/steps.h"
 #include "expect.h"

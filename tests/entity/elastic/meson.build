@@ -16,7 +16,6 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'two_processes': ['modes', 'SecondProcess', []],
     'modes': ['modes', 'Modes', []],
     'from_sqlite': ['modes', 'FromSqlite', []],
-    'released': ['modes', 'Released', ['long']],
     'rolling': ['modes', 'Rolling', ['long']],
     'departure': ['nodes', 'Departure', ['long']],
     'real_history_overlap': ['nodes', 'HistoryWithOverlap', ['long']],

@@ -1,5 +1,5 @@
 /* node.c - the module of test_nodes.py: lists, accounts that pay each other, a service, and their clients. It
- * also builds with Engset 0.5.0. */
+ * also builds with the last release. */
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>

@@ -224,21 +224,6 @@ SCRIPT(the_watch_of_a_silent_store_seldom_makes_a_request_wait, 1)
     on(1, appends, 0);
 }
 
-static void starts_with_a_released_store(void)
-{
-    watched_store.esi_reads_fences = false;
-    starts_alone();
-}
-
-/* There .read_fences would be whatever follows the extension in memory. */
-SCRIPT(a_store_library_of_the_last_release_is_not_watched, 1)
-{
-    on(1, starts_with_a_released_store, 0);
-    on(1, appends, 0);
-    es_sleep(3000);
-    REQUIRE(w->values[READS], ==, 0);
-}
-
 int main(void)
 {
     static struct esi_store_extension extension;
@@ -250,7 +235,6 @@ int main(void)
     watched_store.open = watched_open;
     watched_store.raise_fences = watched_raise;
     watched_store.esi_extension = &extension;
-    watched_store.esi_reads_fences = true;
     tested = "lists";
     return run_all_tests(NULL, NULL);
 }

@@ -1,11 +1,6 @@
 #!/usr/bin/env python3
-"""test_modes.py BUILD - a database changes between the elastic mode and another, and a node in the wrong mode does not start.
-
-In the class Released the other mode runs on Engset 0.5.0. The test builds that from git. ES_RELEASED_PREFIX names an installation of
-it, with the libraries in lib/, to use instead. The class Rolling uses Engset 0.6.0, as tests/released/releases.py finds it."""
-import os
+"""test_modes.py BUILD - a database changes between the elastic mode and another, and a node in the wrong mode does not start."""
 import pathlib
-import shlex
 import shutil
 import sys
 
@@ -13,7 +8,6 @@ from members import HERE, PATIENCE_S, ROOT, Members, main
 import lease
 import os_process
 import runner
-import test_released
 from nodes import put_version
 from release_node import BUILD, ENGSET
 
@@ -121,55 +115,16 @@ class SecondProcess(Members):
         self.soon(lambda: 'another OS process uses its rows' in self.log())
 
 
-class Released(Modes):
-    wrong_mode_text = '10064 shards'
-
-    def setUp(self):
-        super().setUp()
-        self.env.pop('LD_LIBRARY_PATH', None)  # with that of Meson, the release would run on today's library
-        prefix = test_released.PREFIX
-        env = {**os.environ, 'PKG_CONFIG_PATH': f'{prefix}/lib/pkgconfig'}
-        flags = shlex.split(os_process.run('pkg-config', '--cflags', '--libs', 'engset-module', env=env).stdout)
-        module = self.home / 'released.so'
-        os_process.run('cc', '-o', module, HERE / 'node.c', '-DVERSION="released"', *flags, f'-Wl,-rpath,{prefix}/lib')
-        put_version(self.home / 'app/released', module)
-
-    def use_list(self):
-        super().use_list()
-        self.version, self.node_command = 'released', str(test_released.PREFIX / 'bin/engset')
-
-    def test_the_release_rejects_the_elastic_mode(self):
-        self.start_database()
-        self.use_list()
-        self.mode = 'elastic'
-        self.assert_start_is_refused('nodes must be a list')
-
-    def test_a_list_has_nodes_of_the_release_and_of_today(self):
-        self.start_database()
-        for name, use in ('a', self.use_list), ('b', self.use_elastic), ('c', self.use_list):
-            use()
-            self.mode = "['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']"
-            self.launch(name)
-        self.assertIn(f'{test_released.PREFIX}/lib/libengset.so', pathlib.Path(f'/proc/{self.nodes["a"].pid}/maps').read_text())
-        for name in 'abc':
-            self.await_shards(name)
-        self.start_calls('abc', TIMEOUT_MS)
-        self.leave('c')
-        self.await_answers()
-        self.stop_calls()
-        self.check_history('b')
-
-
 class Rolling(Members):
-    """Today's nodes allow overlapping partitions, as the template does."""
+    """Beside the last release. The nodes allow overlapping partitions, as the template does."""
     flags = ('-DWITH_SERVICE', '-DWITH_OVERLAP')
 
     def setUp(self):
         super().setUp()
         self.env.pop('LD_LIBRARY_PATH', None)
-        self.release = releases.Engset.installed(releases.install('0.6.0', BUILD))
+        self.release = releases.Engset.installed(releases.install(BUILD))
         module = self.home / 'released.so'
-        os_process.run('cc', '-o', module, HERE / 'node.c', '-DVERSION="released"', '-DWITH_SERVICE',
+        os_process.run('cc', '-o', module, HERE / 'node.c', '-DVERSION="released"', *self.flags,
                        *self.release.flags(['engset-module']), f'-Wl,-rpath,{self.release.libraries[0]}')
         put_version(self.home / 'app/released', module)
 
@@ -198,7 +153,4 @@ class Rolling(Members):
 
 
 if __name__ == '__main__':
-    if 'Released' in sys.argv[2:] and not os.environ.get('ES_RELEASED_PREFIX'):
-        test_released.COMMIT = '8e58af97'
-        test_released.install_release()
     main()

@@ -154,7 +154,7 @@ SIMULATED_STORY(an_unknown_alarm_stays_until_it_is_known_or_dropped, "")
     EXPECT_INT(DO(PAYER(2), ES_TUPLE(set_alarm, 1)), ES_OK);
     es_sleep(10000);
     EXPECT_IN(problem_of("payers"), "does not know `alarm`");
-    EXPECT_IN(problem_of("payers"), ".ignores_unknown");
+    EXPECT_IN(problem_of("payers"), "return es_noreply()");
     EXPECT_TERM(es_call(record_of("payers")->host, ES_TUPLE(drop, 2, alarm_tag, 5000), STORY_PATIENCE_MS),
                 "{ok,dropped}");
     world.is_old = false;

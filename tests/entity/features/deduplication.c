@@ -247,7 +247,7 @@ SIMULATED_STORY(what_its_callback_has_changed_is_dropped, "")
     expect_pending_until_known(careless, 3);
 }
 
-SIMULATED_STORY(an_unknown_message_of_the_same_version_or_of_0_4_0_is_ignored, "")
+SIMULATED_STORY(an_unknown_message_of_the_same_version_or_without_a_stamp_is_ignored, "")
 {
     start_without_relays();
     world.is_old = true;

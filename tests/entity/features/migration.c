@@ -4,7 +4,6 @@
 #include "../shard/machines.h"
 #include "ending.h"
 #include "cluster/store/choose.h"
-#include "cluster/store/origin.h"
 
 ES_ATOMS(set_alarm, post, forget, get, not_done);
 
@@ -58,26 +57,6 @@ static void starts_without_features(void)
     service = es_start(&counters, 0);
 }
 
-/* The host of 0.3.0 gives this answer to a request that it does not know. */
-static void old_host_main(void)
-{
-    for (es_term from;;) {
-        es_receive
-            es_case_call(from, ES_ANY)
-                es_reply_to(from, ES_TUPLE(not_done, "the request must be {call, Key, Request, Timeout}"));
-    }
-}
-
-static void starts_old_host(void)
-{
-    service = es_spawn_opt(ES_WITH(.name = "service/counters/host"), old_host_main);
-}
-
-static void ends_old_host(void)
-{
-    es_send_exit(service, es_am_kill);
-}
-
 static void begin_without_third(void)
 {
     on(1, starts_with_features);
@@ -96,21 +75,6 @@ static int try_feature(int key, es_atom feature, char detail[ESI_DETAIL_BYTES])
     return error;
 }
 
-static void expect_refusal(int key, es_atom feature, const char *name, const char *cause)
-{
-    char detail[ESI_DETAIL_BYTES];
-    EXPECT_INT(try_feature(key, feature, detail), ES_EBUSY);
-    EXPECT_IN(detail, name);
-    EXPECT_IN(detail, cause);
-}
-
-static void expect_refusals(int key, const char *cause)
-{
-    expect_refusal(key, set_alarm, "es_entity_set_alarm()", cause);
-    expect_refusal(key, post, "es_entity_post()", cause);
-    expect_refusal(key, forget, "es_entity_delete()", cause);
-}
-
 static bool count_is(int key, int count)
 {
     return es_try_ask(ES_ENTITY("counters", key), get, PATIENCE_MS, count) == ES_OK;
@@ -126,77 +90,14 @@ static void expect_features(void)
     EXPECT(count_is(1, 0));
 }
 
-SIMULATED_CLUSTER_STORY(the_features_are_refused_by_name_while_a_listed_node_is_down)
+SIMULATED_CLUSTER_STORY(the_features_work_before_each_listed_node_has_run)
 {
-    begin_without_third();
     on(3, leaves);
-    expect_refusals(1, "n3@10.0.0.4 does not answer");
+    begin_without_third();
+    expect_features();
     on(3, joins);
     on(3, starts_with_features);
-    expect_features();
-}
-
-static es_err open_as_new(const char *address, const char *name, int32_t shards, int64_t deadline_ns,
-                          void **out)
-{
-    const es_err error = es_store_check_id(address, esi_store_id_mark_new(7), "a new store");
-    return error == ES_OK ? esi_simulated_store->open(address, name, shards, deadline_ns, out) : error;
-}
-
-static void starts_with_new_store(void)
-{
-    store = *esi_simulated_store;
-    store.open = open_as_new;
-    service = es_start(&counters, 0);
-}
-
-SIMULATED_CLUSTER_STORY(a_new_store_has_the_features_before_each_listed_node_has_run)
-{
-    on(3, leaves);
-    on(1, starts_with_new_store);
-    on(2, starts_with_new_store);
-    starts_with_new_store();
-    expect_features();
-    on(3, joins);
-    on(3, starts_with_new_store);
     on(1, stops_and_leaves);
-    expect_features();
-}
-
-SIMULATED_CLUSTER_STORY(a_new_store_is_not_migrated_while_an_older_node_runs)
-{
-    on(3, starts_old_host);
-    on(1, starts_with_new_store);
-    on(2, starts_with_new_store);
-    starts_with_new_store();
-    expect_refusals(1, "n3@10.0.0.4 is older");
-}
-
-ES_ENTITIES(defaults, .server = &counter_server, .stored_version = 1, .shards = SHARDS, .lease_ms = LEASE_MS,
-            .settings = "bank");
-
-static void starts_with_default_store(void)
-{
-    service = es_start(&defaults, 0);
-}
-
-SIMULATED_CLUSTER_STORY(the_store_of_a_simulated_world_is_new)
-{
-    on(3, leaves);
-    on(1, starts_with_default_store);
-    on(2, starts_with_default_store);
-    starts_with_default_store();
-    const es_term reply = es_call(ES_ENTITY("defaults", 1), set_alarm, PATIENCE_MS);
-    EXPECT_EQUAL(es_tuple_get(reply, 0), (int)ES_OK);
-}
-
-SIMULATED_CLUSTER_STORY(the_features_are_refused_by_name_while_a_listed_node_is_older)
-{
-    begin_without_third();
-    on(3, starts_old_host);
-    expect_refusals(1, "n3@10.0.0.4 is older");
-    on(3, ends_old_host);
-    on(3, starts_with_features);
     expect_features();
 }
 

@@ -1,4 +1,4 @@
-/* bank_node.c - the module of test_bank.py. It also builds with Engset 0.4.0. The server `driver` takes these calls:
+/* bank_node.c - the module of test_bank.py. It also builds with the last release. The server `driver` takes these calls:
  *   {pay, true | false}   starts or stops this node's payments
  *   paid                  the number of those that were confirmed
  *   sum                   of all stored balances */

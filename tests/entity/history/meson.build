@@ -13,7 +13,8 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'two_databases': ['bank', 'TwoDatabases', []],
     'two_addresses': ['bank', 'TwoAddresses', []],
     'health': ['health', 'Health', []],
-    'released': ['released', ['Released', 'Features'], ['long']],
+    'released': ['released', 'Released.test_a_rolling_restart_loses_no_answered_write', ['all']],
+    'released_role': ['released', 'Released.test_a_rolling_restart_needs_no_right_to_create', ['long']],
     'released_bank': ['released', 'ReleasedBank', ['long']],
   }
   if 'sqlite' in store_deps

@@ -67,17 +67,6 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
             node.receive()
         self.assertEqual([node.raise_fences(0)[0] for node in nodes], [1, 2, 3, 4, 5, 6])
 
-    def test_only_a_store_without_an_earlier_holder_gets_the_id_of_a_new_one(self):
-        """Engset 0.3.0 leaves fences, but no id. The mark is that of cluster/store/origin.h."""
-        is_new = f"SELECT fence >> 43 = {0xe5600} FROM engset_fences WHERE shard = -1 AND service = "
-        self.holder()
-        self.assertEqual(self.sql(is_new + "'counters'"), 't')
-        self.sql('DELETE FROM engset_fences WHERE shard = -1')
-        self.open()
-        self.assertEqual(self.sql(is_new + "'counters'"), 'f')
-        self.open(service='others')
-        self.assertEqual(self.sql(is_new + "'others'"), 't')
-
     def await_waiters(self, count):
         soon(lambda: int(self.sql('SELECT count(*) FROM pg_locks WHERE NOT granted')) >= count)
 

@@ -1,8 +1,4 @@
-/* blocking_beyond_spares.c - more blocks than spare threads wait for each other.
- *
- * Changed: Check `engset doctor`
- * Since: 0.5.0
- * Logged: set ES_DEDICATED_THREADS */
+/* blocking_beyond_spares.c - more blocks than spare threads wait for each other. */
 #include "support/check.h"
 
 enum { BLOCKS = 20 };

@@ -1,10 +1,7 @@
-/* blocking_within_spares.c - the limit of spare threads bounds how many blocks run at the same time.
- *
- * Changed: Check `engset doctor`
- * Only: 0.4.0 */
+/* blocking_within_spares.c - the limits of spare and dedicated threads bound how many blocks run at the same time. */
 #include "support/check.h"
 
-enum { SCHEDULERS = 2, SPARES = 4, DEDICATED = 0 IF_RECOMPILED(+2) };
+enum { SCHEDULERS = 2, SPARES = 4, DEDICATED = 2 };
 
 static atomic_int running_count;
 
@@ -18,8 +15,7 @@ static void query(void)
     }
 }
 
-ES_MAIN(args, .schedulers = SCHEDULERS,
-        .spare_thread_limit = SPARES IF_RECOMPILED(, .dedicated_thread_limit = DEDICATED))
+ES_MAIN(args, .schedulers = SCHEDULERS, .spare_thread_limit = SPARES, .dedicated_thread_limit = DEDICATED)
 {
     es_par {
         for (int i = 0; i < 40; i++)

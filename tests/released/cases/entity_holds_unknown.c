@@ -1,10 +1,8 @@
 /* entity_holds_unknown.c - an alarm and a message outlast a rollback to a build that knows neither, and has no .info.
  *
- * Changed: An alarm that a version without
- * Since: 0.5.0
  * Packages: engset engset-sqlite
  * Builds: 3
- * Logged: set .ignores_unknown */
+ * Logged: return es_noreply() */
 #include "support/check.h"
 
 ES_ATOMS(start);

@@ -1,7 +1,4 @@
-/* entity_wake_up.c - an alarm wakes an entity without .info once, and one that .info does not know rings once.
- *
- * Changed: An alarm that a version without
- * Only: 0.4.0 */
+/* entity_wake_up.c - an alarm wakes an entity without .info once, and one that .info ignores rings once. */
 #include "support/check.h"
 
 typedef struct {
@@ -27,12 +24,12 @@ static es_answer job_call(job *self, es_term request, es_from from)
 static es_answer job_info(job *self, es_term message)
 {
     ring_count++;
-    return es_unknown(message);
+    return es_noreply();
 }
 ES_SERVER(waking, job, .init = job_init, .call = job_call, .state = ES_STATE(job));
 ES_SERVER(ignoring, job, .call = job_call, .info = job_info, .state = ES_STATE(job));
 ES_ENTITIES(wakers, .server = &waking, .stored_version = 1, .idle_ms = 500);
-ES_ENTITIES(ignorers, .server = &ignoring, .stored_version = 1, IF_RECOMPILED(.ignores_unknown = true));
+ES_ENTITIES(ignorers, .server = &ignoring, .stored_version = 1);
 
 static void first(void *unused)
 {

@@ -1,7 +1,4 @@
-/* frames_below_stack_pointer.c - a suspended coroutine's frame lies far below the stack pointer of an idle process.
- *
- * Changed: Set `.hibernate_after_ms = ES_INFINITY`
- * Only: 0.4.0 */
+/* frames_below_stack_pointer.c - a suspended coroutine's frame lies far below the stack pointer of an idle process. */
 #include "support/check.h"
 
 enum { DEPTH_BYTES = 32 << 10, IDLE_MS = 10000, VALUE = 4711 }; /* the third pass trims, after 9 s */
@@ -16,8 +13,7 @@ static void generator(void)
 
 ES_MAIN(args)
 {
-    const es_pid pid =
-        es_spawn_opt(ES_WITH(.link = true, IF_RECOMPILED(.hibernate_after_ms = ES_INFINITY)), generator);
+    const es_pid pid = es_spawn_opt(ES_WITH(.link = true, .hibernate_after_ms = ES_INFINITY), generator);
     while (es_is_alive(pid))
         es_sleep(1000);
     pass();

@@ -1,6 +1,5 @@
 /* http_cleanup_before_response.c - a route's destructor runs before its response, also beside a slow linked child.
  *
- * Changed: An HTTP response no longer waits
  * Packages: engset-http */
 #include "support/client.h"
 
@@ -30,7 +29,7 @@ static void route(es_http *request)
     es_must(es_own(&is_saved, save));
     es_spawn_link(lookup);
     AWAIT(is_slow);
-    es_http_reply(request, 200, "text/plain", "saved");
+    es_http_respond(request, 200, "text/plain", "saved");
 }
 ES_HTTP(web, .listener = {.address = ADDRESS}, .request_ms = ES_INFINITY, ES_ROUTES({"/", route}));
 

@@ -1,7 +1,5 @@
 /* http_cleanup_of_child.c - the cleanup of a slow linked child, or of its own child, precedes the response.
  *
- * Changed: An HTTP response no longer waits
- * Since: 0.5.0
  * Packages: engset-http */
 #include <fcntl.h>
 #include <sys/file.h>
@@ -57,7 +55,7 @@ static void route(es_http *request)
 {
     es_spawn_link(child);
     AWAIT(is_slow);
-    es_http_reply(request, 200, "text/plain", "saved");
+    es_http_respond(request, 200, "text/plain", "saved");
 }
 ES_HTTP(web, .listener = {.address = ADDRESS}, .request_ms = ES_INFINITY, ES_ROUTES({"/", route}));
 

@@ -1,6 +1,5 @@
 /* http_events.c - a server mixes its own output with events.
  *
- * Changed: Server-sent events are chunked
  * Packages: engset-http */
 #include "support/client.h"
 
@@ -14,7 +13,7 @@ ES_SERVER(ticker, int, .init = ticker_init);
 
 static void route(es_http *request)
 {
-    es_http_events(request, &ticker, 0);
+    es_http_respond_events(request, &ticker, 0);
 }
 ES_HTTP(web, .listener = {.address = ADDRESS}, ES_ROUTES({"/", route}));
 

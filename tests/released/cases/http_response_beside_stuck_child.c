@@ -1,9 +1,7 @@
 /* http_response_beside_stuck_child.c - a route gives up on a linked child. Its response does not wait for the second
  * after which the node logs a stuck child.
  *
- * Changed: An HTTP response no longer waits
- * Only: 0.4.0
- * Packages: engset-http engset-guarded
+ * Packages: engset-http
  * Not logged: a linked child has not stopped yet */
 #include "support/client.h"
 
@@ -18,10 +16,9 @@ static void route(es_http *request)
 {
     es_spawn_link(lookup);
     AWAIT(is_stuck);
-    es_http_reply(request, 200, "text/plain", "no result");
+    es_http_respond(request, 200, "text/plain", "no result");
 }
-ES_HTTP(web, .listener = {.address = ADDRESS}, .request_ms = ES_INFINITY, .owns_allocations = true,
-        ES_ROUTES({"/", route}));
+ES_HTTP(web, .listener = {.address = ADDRESS}, .request_ms = ES_INFINITY, ES_ROUTES({"/", route}));
 
 ES_MAIN(args)
 {

@@ -1,6 +1,4 @@
-/* kill_running.c - a kill terminates a process that never reaches a safe point.
- *
- * Changed: A kill waits up to 1 s */
+/* kill_running.c - a kill terminates a process that never reaches a safe point. */
 #include "support/check.h"
 
 static atomic_long rounds;

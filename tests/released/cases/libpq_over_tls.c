@@ -1,7 +1,5 @@
 /* libpq_over_tls.c - callers that wait in libpq take no thread, also over TLS.
  *
- * Changed: Check `engset doctor`
- * Only: 0.4.0
  * Packages: engset libpq
  * Needs: PostgreSQL with TLS */
 #include <libpq-fe.h>
@@ -41,6 +39,6 @@ ES_MAIN(args, .schedulers = 2, .stack_size_bytes = 1 << 20)
     es_node_info node;
     es_node_info_get(&node);
     CHECK(node.threads < CALLERS);
-    IF_RECOMPILED(CHECK(node.dedicated_threads < CALLERS / 4);)
+    CHECK(node.dedicated_threads < CALLERS / 4);
     pass();
 }

@@ -1,6 +1,4 @@
-/* limit_under_lock.c - a process exceeds its memory limit under a mutex, which its destructor would unlock.
- *
- * Changed: The kill of a limit */
+/* limit_under_lock.c - a process exceeds its memory limit under a mutex, which its destructor would unlock. */
 #include <pthread.h>
 #include <string.h>
 #include "support/check.h"

@@ -1,9 +1,6 @@
 /* repeated_crashes.c - a pinned child with a backoff keeps crashing. It is restarted each time, the program's
  * handler gets each report, and the text log has the first ones.
  *
- * Changed: A report in a text log
- * Changed: Text logs only count
- * Changed: The thread of a pinned process
  * Logged: is restarted in 100 ms (attempt 1 in a row) */
 #include "support/check.h"
 

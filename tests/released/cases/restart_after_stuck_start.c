@@ -1,8 +1,5 @@
 /* restart_after_stuck_start.c - an init takes a lock file, and gives up on a linked child that is stuck in a library.
- * The starts that then find the file locked do not count.
- *
- * Changed: A supervisor does not count
- * Only: 0.4.0 */
+ * The starts that then find the file locked do not count. */
 #include <fcntl.h>
 #include <sys/file.h>
 #include "support/check.h"

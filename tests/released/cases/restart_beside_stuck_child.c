@@ -1,9 +1,5 @@
 /* restart_beside_stuck_child.c - a server has a lock file, and a linked child that is stuck in a library. Its
- * successor starts, also if a supervisor between them restarts.
- *
- * Changed: Wake a linked child
- * Changed: A supervisor does not count
- * Only: 0.4.0 */
+ * successor starts, also if a supervisor between them restarts. */
 #include <fcntl.h>
 #include <sys/file.h>
 #include "support/check.h"

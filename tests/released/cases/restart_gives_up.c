@@ -1,7 +1,5 @@
 /* restart_gives_up.c - a supervisor waits 30 s for the destructors of a predecessor, and no longer.
  *
- * Changed: A supervisor does not count
- * Since: 0.6.0
  * Logged: waits for the destructors of its predecessor */
 #include "support/check.h"
 

@@ -1,7 +1,5 @@
 /* restart_without_delay.c - a successor that needs nothing of its predecessor starts while a linked child is stuck,
- * and a supervisor still gives up on another child.
- *
- * Changed: A supervisor does not count */
+ * and a supervisor still gives up on another child. */
 #include "support/check.h"
 
 ES_ATOMS(first, second, crash);

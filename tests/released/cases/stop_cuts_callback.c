@@ -1,8 +1,6 @@
 /* stop_cuts_callback.c - a server outside the tree calls a stopped server in the middle of a transfer. Its terminate
  * callback does not take that for an orderly stop. A server without that callback exits with shutdown.
  *
- * Changed: While the node stops
- * Since: 0.5.0
  * Logged: exits with shutdown: the node is stopping */
 #include "support/check.h"
 

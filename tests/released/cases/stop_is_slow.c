@@ -1,6 +1,4 @@
-/* stop_is_slow.c - a stop that outlasts 8 s logs what it waits for: in a tree, in an application, and outside both.
- *
- * Since: 0.6.0 */
+/* stop_is_slow.c - a stop that outlasts 8 s logs what it waits for: in a tree, in an application, and outside both. */
 #include <signal.h>
 #include <sys/wait.h>
 #include "support/check.h"

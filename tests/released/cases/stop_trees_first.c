@@ -1,10 +1,7 @@
 /* stop_trees_first.c - `terminate` calls a server outside the tree. A sibling that has stopped still gives it `noproc`,
- * and a child that is killed is told of the other order.
+ * and the log explains why a child is killed.
  *
- * Changed: Set `ES_STOP_MS`
- * Changed: While the node stops
- * Since: 0.5.0
- * Logged: set .stops_together */
+ * Logged: make that an earlier child */
 #include "support/check.h"
 
 ES_ATOMS(outside, missing);

@@ -1,7 +1,4 @@
-/* thread_functions.c - in a process, pthread_exit() runs a cleanup handler once, and an unblocked signal arrives.
- *
- * Changed: Recompile, so that C++ exceptions
- * Changed: Use `SIG_UNBLOCK` */
+/* thread_functions.c - in a process, pthread_exit() runs a cleanup handler once, and an unblocked signal arrives. */
 #include <signal.h>
 #include "support/check.h"
 

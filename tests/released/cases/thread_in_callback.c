@@ -1,7 +1,4 @@
-/* thread_in_callback.c - a process that waits in a library's callback continues in the same thread.
- *
- * Changed: Call `es_pin()`
- * Only: 0.4.0 */
+/* thread_in_callback.c - a process that waits in a library's callback continues in the same thread. */
 #include <sys/syscall.h>
 #include "support/check.h"
 
@@ -20,7 +17,7 @@ static int keeps_thread(void)
 
 static void script(void)
 {
-    IF_RECOMPILED(es_pin();)
+    es_pin();
     CHECK(foreign_call(keeps_thread));
 }
 

@@ -1,7 +1,5 @@
 /* upgrade_fails_cleanly.c - a new child never starts. The old version stays, although its supervisor allows no restart.
  *
- * Changed: An upgrade that is not strict
- * Since: 0.5.0
  * Upgrade: fails */
 #include "support/check.h"
 

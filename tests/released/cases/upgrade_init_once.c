@@ -1,7 +1,5 @@
 /* upgrade_init_once.c - the init of a new first child calls an older one, and runs once.
  *
- * Changed: An upgrade applies limits
- * Only: 0.4.0
  * Upgrade: succeeds */
 #include "support/check.h"
 
@@ -26,6 +24,6 @@ static void check(void)
 }
 
 #define INTENSITY    1
-#define ADDED_BEFORE {.id = "added", ES_START(added), IF_RECOMPILED(.starts_after_switch = true)},
+#define ADDED_BEFORE {.id = "added", ES_START(added), .starts_after_switch = true},
 #define ADDED_AFTER
 #include "support/versions.h"

@@ -1,8 +1,6 @@
 /* upgrade_job_below_supervisor.c - a new supervisor runs a temporary job, and then fails to start. The job does not
  * run again.
  *
- * Changed: An upgrade that is not strict
- * Since: 0.5.0
  * Upgrade: fails */
 #include "support/check.h"
 

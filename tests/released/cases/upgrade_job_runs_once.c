@@ -1,7 +1,5 @@
 /* upgrade_job_runs_once.c - a new temporary child fails in its init, which does not run again.
  *
- * Changed: An upgrade that is not strict
- * Since: 0.5.0
  * Upgrade: fails */
 #include "support/check.h"
 

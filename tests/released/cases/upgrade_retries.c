@@ -1,8 +1,5 @@
 /* upgrade_retries.c - two new children fail at their first two starts: one before the switch, and one after it.
  *
- * Changed: An upgrade applies limits
- * Changed: An upgrade that is not strict
- * Only: 0.4.0
  * Upgrade: succeeds */
 #include "support/check.h"
 
@@ -20,11 +17,7 @@ static void check(void)
     AWAIT(!es_pid_is_none(es_whereis(early)) && !es_pid_is_none(es_whereis(late)));
 }
 
-#ifdef RECOMPILED
-#define INTENSITY ES_NO_RESTARTS
-#else
-#define INTENSITY 10
-#endif
+#define INTENSITY    ES_NO_RESTARTS
 #define ADDED_BEFORE {.id = "early", ES_START(flaky, .name = "early")},
 #define ADDED_AFTER                                   \
     {                                                 \

@@ -1,7 +1,5 @@
 /* upgrade_starts_early.c - a new first child starts before the switch, and again after it because it needs an older one.
  *
- * Changed: An upgrade applies limits
- * Since: 0.5.0
  * Upgrade: succeeds
  * Logged: set .starts_after_switch */
 #include "support/check.h"

@@ -1,9 +1,7 @@
 /* websocket_hang.c - a WebSocket server is killed if its callback hangs after the client has left.
  *
- * Changed: A binary of 0.4.0
- * Since: 0.5.0
  * Packages: engset-http
- * Logged: set .finishes_callbacks */
+ * Logged: Let another process do such work */
 #include "support/client.h"
 
 static _Atomic(uint64_t) worker_id;
@@ -18,7 +16,7 @@ ES_SERVER(worker, int, .packet = worker_packet);
 
 static void route(es_http *request)
 {
-    es_http_websocket(request, &worker, 0);
+    es_http_respond_websocket(request, &worker, 0);
 }
 ES_HTTP(web, .listener = {.address = ADDRESS}, .client_ms = 1000, .keep_alive_ms = 60000,
         .request_ms = ES_INFINITY, ES_ROUTES({"/", route}));

@@ -1,9 +1,9 @@
 /* names.c - processes register names and groups, leave them, receive messages by name, and end. A name
- * belongs to one process at a time, and messages to it reach that process. A group has each member as
- * often as it joined. In the end all names and groups are free. */
+ * belongs to one process at a time, and messages to it reach that process. A group has each member
+ * once. In the end all names and groups are free. */
 #include "scenario.h"
 
-ES_ATOMS(red, green, blue, sailors, hands, note, finish);
+ES_ATOMS(red, green, blue, crews, note, finish);
 
 enum { MEMBERS = 6, NAMES = 3, GROUPS = 2, ACTS = 50 };
 
@@ -86,10 +86,12 @@ static void look_a_name_up(void)
 static void look_at_group(struct member *me)
 {
     int g = chance(GROUPS), count = 0;
-    es_pid pids[MEMBERS * ACTS];
-    int64_t there = es_members(g ? sailors : hands, pids, MEMBERS * ACTS);
-    for (int64_t i = 0; i < there; i++)
-        count += es_pid_equal(pids[i], es_self());
+    es_term list, member;
+    if (es_registry_members(crews, g, &list) != ES_OK)
+        return;
+    for (es_term rest = list; es_get_cons(rest, &member, &rest);)
+        count += es_match(member, ES_TUPLE(es_self(), ES_ANY));
+    es_drop(list);
     CHECK(count == me->joined[g], "%d times in the group, joined %d times", count, me->joined[g]);
 }
 
@@ -97,11 +99,11 @@ static void join_or_leave(struct member *me)
 {
     int g = chance(GROUPS);
     if (chance(2)) {
-        if (es_join(g ? sailors : hands, es_self()) == ES_OK)
+        if (es_registry_join(crews, g, 0) == ES_OK)
             me->joined[g]++;
     } else {
-        es_err error = es_leave(g ? sailors : hands, es_self());
-        CHECK(error == (me->joined[g] ? ES_OK : ES_ENOTFOUND), "es_leave() gave %d", error);
+        es_err error = es_registry_leave(crews, g);
+        CHECK(error == (me->joined[g] ? ES_OK : ES_ENOTFOUND), "es_registry_leave() gave %d", error);
         me->joined[g] -= error == ES_OK;
     }
 }
@@ -184,7 +186,7 @@ static void conducts(void *unused)
             }
     for (int n = 0; n < NAMES; n++)
         CHECK(es_pid_is_none(es_whereis(name_of(n))) && !holders[n], "%d is not free", n);
-    CHECK(es_members(sailors, NULL, 0) == 0 && es_members(hands, NULL, 0) == 0, "a group is not empty");
+    CHECK(es_registry_key_count(crews) == 0, "a group is not empty");
 }
 
 int main(void)

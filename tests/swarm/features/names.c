@@ -3,7 +3,7 @@
 
 ES_ATOMS(red, green, registry, topics);
 
-enum { KEYS = 4, MEMBERS_MAX = 256 };
+enum { KEYS = 4 };
 
 static es_atom name_choose(void)
 {
@@ -130,41 +130,3 @@ static bool registries_are_empty(void)
     return es_registry_key_count(registry) == 0 && es_registry_key_count(topics) == 0;
 }
 SWARM_FEATURE(registries, .is_settled = registries_are_empty);
-
-/* ------------------------ groups */
-
-static int group_count(es_atom group, es_pid pid)
-{
-    es_pid members[MEMBERS_MAX];
-    const int64_t size = es_members(group, members, MEMBERS_MAX);
-    int count = 0;
-    for (int i = 0; i < size && i < MEMBERS_MAX; i++)
-        if (es_pid_equal(members[i], pid))
-            count++;
-    return count;
-}
-
-static void groups_step(void)
-{
-    const es_atom group = name_choose();
-    const es_pid pid = es_spawn_link(swarm_idle);
-    CHECK_OK("GRP-01", es_join(group, pid));
-    CHECK_OK("GRP-01", es_join(group, pid));
-    swarm_jitter();
-    CHECK_OK("GRP-01", es_leave(group, pid));
-    CHECK_INT("GRP-01", group_count(group, pid), ==, 1);
-
-    const struct swarm_victim victim = swarm_terminate(pid);
-    const es_err error = es_join(group, pid); /* races with the exit */
-    if (error != ES_ENOPROC)
-        CHECK_OK("link.h", error);
-    death_observe(pid);
-    CHECK_INT("GRP-02 REG-12", group_count(group, pid), ==, 0);
-    swarm_await_exit(victim);
-}
-
-static bool groups_are_empty(void)
-{
-    return es_members(red, NULL, 0) == 0 && es_members(green, NULL, 0) == 0;
-}
-SWARM_FEATURE(groups, .is_settled = groups_are_empty);

@@ -74,8 +74,7 @@ int esi_run_log(const struct esi_observe_options *options, struct esi_target *ta
 static void level_print(FILE *out, const json_t *reply)
 {
     const char *restored = esi_field_text(reply, "restored_level", NULL);
-    struct esi_phrase text =
-        esi_format("%s", esi_field_text(reply, "node_level", "unknown: the node is older than this command"));
+    struct esi_phrase text = esi_format("%s", esi_field_text(reply, "node_level", "unknown"));
     if (restored)
         text = esi_format("%s for %s, then %s", text.text,
                           esi_format_duration(esi_field_int(reply, "restored_in_ms")).text, restored);

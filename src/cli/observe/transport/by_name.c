@@ -41,7 +41,7 @@ static bool name_fail(const struct by_name *n, es_err code, es_term reason, stru
         return esi_target_lost(error, "%s takes only messages from other nodes: give its pid, on its host",
                                node);
     if (es_match(reason, ES_TUPLE(es_am_EXIT, ES_TUPLE(es_am_undef, ES_ANY))))
-        return esi_target_lost(error, "%s cannot be watched: it has an older Engset, or none", node);
+        return esi_target_lost(error, "%s cannot be watched: it runs no Engset", node);
     if (es_is(reason, es_am_system_limit) || es_match(reason, ES_TUPLE(es_am_EXIT, es_am_system_limit)))
         return esi_target_lost(error, "%s has run out of memory or processes: give its pid, on its host",
                                node);

@@ -97,11 +97,10 @@ static bool pid_request_listener(struct esi_os_process *process, struct esi_targ
     if (!esi_os_process_scan(process))
         return esi_target_lost(error, "OS process %d has ended", pid);
     if (!process->marked_thread)
-        return esi_target_lost(
-            error,
-            "OS process %d has no node to attach to: it runs none, has ES_ATTACH=0 or an older "
-            "Engset, or is simulated or an isolated child",
-            pid);
+        return esi_target_lost(error,
+                               "OS process %d has no node to attach to: it runs none, has ES_ATTACH=0, or is "
+                               "simulated or an isolated child",
+                               pid);
     if (geteuid() != 0 && geteuid() != process->user)
         return esi_target_lost(error, "OS process %d belongs to user %u: only that user and root may attach",
                                pid, process->user);

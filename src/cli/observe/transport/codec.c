@@ -81,8 +81,8 @@ bool esi_request_encode(const char *query, json_t *arguments, struct esi_etf_pac
     esi_etf_write_end(&writer);
     *out = writer.packet;
     if (!is_valid)
-        return esi_target_misused(error,
-                                  "an argument is a text, an integer or a boolean, and is not called query");
+        return esi_target_misused(error, "an argument must be a string, an integer or a boolean, and must "
+                                         "not be named query");
     if (writer.failure || out->size > ESI_REQUEST_BYTES_MAX)
         return esi_target_misused(error, "the request is too long: the limit is 1 MiB");
     return true;

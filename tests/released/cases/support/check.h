@@ -1,4 +1,4 @@
-/* check.h - what the cases share. It uses only what 0.4.0 has. The runner limits the time of each wait. */
+/* check.h - what the cases share. It uses only what the last release has. The runner limits the time of each wait. */
 #ifndef RELEASED_CHECK_H
 #define RELEASED_CHECK_H
 
@@ -7,13 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 #include "foreign.h"
-
-/* A field that a program for 0.4.0 needs once it is recompiled. */
-#ifdef RECOMPILED
-#define IF_RECOMPILED(...) __VA_ARGS__
-#else
-#define IF_RECOMPILED(...)
-#endif
 
 #define CHECK(condition) ((condition) ? (void)0 : check_fail(__FILE__, __LINE__, #condition))
 

@@ -60,11 +60,6 @@ static void test_a_search_has_optional_limits(void)
     expect("POST /search", "{\"price\": 7}", 400, "price.min must be a field of an object");
 }
 
-static void test_a_body_may_begin_with_a_byte_order_mark(void)
-{
-    expect("POST /search", "\xef\xbb\xbf{}", 200, "cake");
-}
-
 static void test_a_name_is_data_and_is_unique(void)
 {
     const char *item = "{\"name\": \"'); DROP TABLE items; --\", \"price\": 1}";
@@ -114,7 +109,6 @@ ES_MAIN(args)
     test_more_clients_than_workers_get_their_responses();
     test_an_item_is_made_changed_and_deleted();
     test_a_search_has_optional_limits();
-    test_a_body_may_begin_with_a_byte_order_mark();
     test_a_name_is_data_and_is_unique();
     test_a_wrong_request_gets_its_cause();
     test_deep_json_is_rejected();
