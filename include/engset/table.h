@@ -217,7 +217,7 @@ ES_API void esi_table_cursor_fini(struct esi_table_cursor *cursor);
 #define es_table_get(table, key) esi_table_get(es_lend(table), es_lend(key))
 
 /* Returns the list of {Key, Value} that es_table_each() would visit, which the caller owns until es_drop(). A
- * variable in a pattern only checks the type; its value afterwards is undefined. */
+ * variable in a pattern only checks the type, and is not changed. */
 #define es_table_select(table, key_pattern, value_pattern) \
     esi_table_select(es_lend(table), es_lend(key_pattern), es_lend(value_pattern))
 

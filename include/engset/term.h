@@ -159,7 +159,8 @@ ES_API ES_NORETURN void esi_segments_were_read(void);
 
 static inline unsigned esi_tag(uint64_t word)
 {
-    return (unsigned)(word & 7);
+    const uint64_t tag = word & 7; /* apart from the cast, so that gcc decides it early for a literal */
+    return (unsigned)tag;
 }
 
 /* The words of a box; words[0] is the header. `word` must be a box. */

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "term/binary.h"
+#include "term/match.h"
 #include "term/scan.h"
 
 /* As in es_match(), what lies deeper in a pattern is a term. */
@@ -158,7 +159,7 @@ ESI_INLINE bool filter_match_binder(const struct esi_filter *filter, uint64_t te
 {
     const uint64_t kind = binder_kind(binder);
     if (filter->has_segments)
-        return esi_bind(term, kind, binder_variable(binder));
+        return esi_match_decide(term, binder, filter->bindings);
     if (kind == ESI_BIND_TERM || (kind == ESI_BIND_I64 && esi_tag(term) == ESI_TAG_INT))
         return true;
     es_ref unused; /* the largest type of a variable */
@@ -234,12 +235,31 @@ static bool filter_match_nested(struct esi_filter *filter, uint64_t term, uint64
     }
 }
 
+ESI_INLINE bool filter_match_entry(struct esi_filter *filter, es_term key, es_term value)
+{
+    return filter_match(filter, key.w, filter->key.w, filter_key_depth(filter)) &&
+           filter_match(filter, value.w, filter->value.w, 0);
+}
+
+struct candidate {
+    struct esi_filter *filter;
+    es_term key, value;
+};
+
+static bool candidate_attempt(struct esi_bindings *bindings, void *context)
+{
+    const struct candidate *candidate = context;
+    candidate->filter->bindings = bindings;
+    return filter_match_entry(candidate->filter, candidate->key, candidate->value);
+}
+
 bool esi_filter_accepts(struct esi_filter *filter, es_term key, es_term value)
 {
     esi_check(!filter->matches_nothing); /* the check of such a pattern has stopped early */
     filter->work += 1 + filter->bytes / ESI_WORK_BYTES;
-    return filter_match(filter, key.w, filter->key.w, filter_key_depth(filter)) &&
-           filter_match(filter, value.w, filter->value.w, 0);
+    if (filter->has_segments)
+        return esi_bindings_try(candidate_attempt, &(struct candidate){filter, key, value});
+    return filter_match_entry(filter, key, value);
 }
 
 ESI_INLINE bool leaf_is_sure(uint64_t pattern, uint64_t term)

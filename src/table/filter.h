@@ -9,6 +9,7 @@
 #define TABLE_FILTER_H
 
 #include "table/entry.h"
+#include "term/bindings.h"
 
 /* Work is counted in small entries. So many bytes that are compared or copied count as one more. */
 enum { ESI_WORK_BYTES = 256 };
@@ -19,10 +20,11 @@ struct esi_filter {
     bool is_key_bound, is_value_bound; /* only one term matches */
     bool has_front;                    /* false: the front of `key` is empty */
     bool matches_nothing;
-    bool has_segments;       /* of an ES_BINARY(), whose counts may be variables that the pattern binds */
-    bool has_failed;         /* there was no memory: results mean nothing */
-    size_t bytes;            /* the size of both patterns */
-    size_t work;             /* grows with each call of esi_filter_accepts() */
+    bool has_segments; /* of an ES_BINARY(), whose counts may be variables that the pattern binds */
+    bool has_failed;   /* there was no memory: results mean nothing */
+    size_t bytes;      /* the size of both patterns */
+    size_t work;       /* grows with each call of esi_filter_accepts() */
+    struct esi_bindings *bindings; /* with `has_segments`, during esi_filter_accepts() */
     uint64_t front_bytes[4]; /* if the key's front ends within an ES_BINARY(): that part, as a literal */
 };
 
@@ -30,7 +32,7 @@ struct esi_filter {
  * caller. */
 void esi_filter_init(struct esi_filter *filter, es_term key, bool is_key_term, es_term value);
 
-/* Returns whether both match. The variables of the patterns may have any value afterwards. */
+/* Returns whether both match. Writes no variable. */
 bool esi_filter_accepts(struct esi_filter *filter, es_term key, es_term value);
 
 enum { ESI_SHORT_TUPLE_MAX = 32 };

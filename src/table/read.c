@@ -5,6 +5,7 @@
 #include "table/loan.h"
 #include "table/traversal.h"
 #include "table/write.h"
+#include "term/match.h"
 
 /* ---- one step ---- */
 
@@ -153,10 +154,18 @@ ESI_INLINE bool value_matches(es_term value, es_term pattern)
     return pattern.w == ESI_ANY_WORD || esi_match_any(value.w, pattern.w);
 }
 
+/* A call that takes an entry binds only once it has removed it: another process may be quicker. */
+ESI_INLINE bool reader_matches(const struct reader *reader, es_term value, es_term pattern)
+{
+    return reader->takes ? esi_match_test(value.w, pattern.w) : value_matches(value, pattern);
+}
+
 ESI_INLINE bool entry_matches(es_term entry, es_term key_pattern, es_term value_pattern)
 {
-    return value_matches(es_tuple_get(entry, 0), key_pattern) &&
-           value_matches(es_tuple_get(entry, 1), value_pattern);
+    const es_term key = es_tuple_get(entry, 0), value = es_tuple_get(entry, 1);
+    if (esi_filter_is_sure(value_pattern, value))
+        return value_matches(key, key_pattern) && value_matches(value, value_pattern);
+    return esi_match_both((uint64_t[]){key.w, value.w}, (uint64_t[]){key_pattern.w, value_pattern.w});
 }
 
 /* ---- the fast path: the adjacent entry ----
@@ -205,7 +214,7 @@ ESI_INLINE bool reader_try_bag_value(struct reader *reader, es_term pattern, es_
     }
     const uint64_t sequence = esi_tree_sequence(entry);
     *out = reader_finish(reader, entry->value);
-    return reader_conclude(reader, *out, value_matches(*out, pattern), sequence);
+    return reader_conclude(reader, *out, reader_matches(reader, *out, pattern), sequence);
 }
 
 /* Returns the first slot behind the segment of the position, or NULL. Afterwards the caller holds the lock of that
@@ -288,7 +297,7 @@ ESI_INLINE es_term reader_next_match(struct reader *reader, es_term pattern)
         return value;
     do
         value = reader_next_value(reader, pattern);
-    while (!es_is_none(value) && !value_matches(value, pattern));
+    while (!es_is_none(value) && !reader_matches(reader, value, pattern));
     return value;
 }
 
@@ -427,8 +436,9 @@ bool esi_table_take_matching(es_table table, es_term key, es_term pattern)
         reader.sequence = ESI_BEFORE_KEY;
         value = reader_next_match(&reader, pattern);
     } while (!es_is_none(value) && !esi_table_remove(&reader.op, value));
+    const bool is_taken = !es_is_none(value) && value_matches(value, pattern);
     esi_loans_free_expired(expired);
-    return !es_is_none(value);
+    return is_taken;
 }
 
 bool esi_table_neighbour(es_table table, es_term key, bool is_forward, es_term key_pattern,

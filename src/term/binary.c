@@ -1,5 +1,4 @@
 /* binary.c - checks, writes and matches the segments of engset/binary.h. */
-#undef __clang_analyzer__ /* this file needs esi_wanted(), which the header hides from analysers */
 #include "term/binary.h"
 
 #include <inttypes.h>
@@ -111,15 +110,12 @@ static struct esi_integer segment_number(const esi_segment *segment)
     return number;
 }
 
-/* Of ES_BYTES(). */
+/* Of ES_BYTES() with a count that is a value. */
 static struct esi_integer segment_count(const esi_segment *segment)
 {
     struct esi_integer count;
-    if (esi_integer_of_term(segment->count.w, &count))
-        return count;
-    struct esi_wanted binder = esi_wanted(segment->count.w);
-    esi_assert(binder.variable != NULL);
-    return esi_integer_load(binder.kind, binder.variable);
+    esi_integer_of_term(segment->count.w, &count);
+    return count;
 }
 
 /* Of a segment with a value. */
@@ -361,6 +357,25 @@ int esi_binary_compare(uint64_t a, uint64_t b, size_t size)
     return order;
 }
 
+/* Has a segment bytes among the `size` from `start` on? */
+static bool segments_overlap(const struct esi_segments *all, uintptr_t start, size_t size)
+{
+    for (const esi_segment *segment = all->first; segment < all->first + all->count; segment++) {
+        es_bin bytes;
+        if (!segment_has_bytes(segment))
+            continue;
+        if (esi_is_box(segment->value.w, ESI_BIN_SEGMENTS)) {
+            if (segments_overlap(esi_segments_of(segment->value.w), start, size))
+                return true;
+        } else if (es_get_bin(esi_lend(segment->value), &bytes) && bytes.size > 0) {
+            const uintptr_t first = (uintptr_t)bytes.data;
+            if (first < start + size && start < first + bytes.size)
+                return true;
+        }
+    }
+    return false;
+}
+
 int64_t esi_pack(void *buffer, size_t size, const esi_segment *segments, size_t count)
 {
     struct esi_segments all;
@@ -371,6 +386,8 @@ int64_t esi_pack(void *buffer, size_t size, const esi_segment *segments, size_t 
     size_t needed = (size_t)(all.bit_count / 8);
     if (buffer && needed > size)
         return ES_ELIMIT;
+    if (buffer && segments_overlap(&all, (uintptr_t)buffer, needed))
+        return ES_EINVAL;
     if (buffer)
         esi_binary_read(esi_word_of_box(&all.header), 0, buffer, needed);
     return (int64_t)needed;
@@ -381,6 +398,7 @@ int64_t esi_pack(void *buffer, size_t size, const esi_segment *segments, size_t 
 struct reader {
     es_bin input;
     uint64_t bit_offset;
+    struct esi_bindings *bindings;
 };
 
 static bool reader_has(const struct reader *reader, unsigned bits)
@@ -436,7 +454,29 @@ static es_bin reader_rest(const struct reader *reader)
     return used == 0 ? reader->input : es_bytes(reader->input.data + used, reader->input.size - used);
 }
 
-static int64_t segments_match(const struct esi_segments *pattern, es_bin input);
+/* Of ES_BYTES(). A variable has the value that the match has given it so far. */
+static struct esi_integer reader_count(const struct reader *reader, const esi_segment *segment)
+{
+    if (esi_tag(segment->count.w) != ESI_TAG_BINDER)
+        return segment_count(segment);
+    const struct esi_wanted binder = esi_wanted(segment->count.w);
+    return esi_integer_load(binder.kind, esi_bindings_find(reader->bindings, binder.variable));
+}
+
+/* Gives the variable of `segment`, which has `size` bytes, a new value. */
+static inline es_err reader_bind(struct reader *reader, const esi_segment *segment, const void *value,
+                                 size_t size)
+{
+    const struct esi_wanted binder = esi_wanted(segment->value.w);
+    esi_cell *cell = esi_bindings_append(reader->bindings, binder.variable, binder.kind);
+    if (!cell)
+        return ES_EPROTO;
+    memcpy(cell, value, size);
+    return ES_OK;
+}
+
+static int64_t segments_match(const struct esi_segments *pattern, es_bin input,
+                              struct esi_bindings *bindings);
 
 static es_err reader_match_bytes(struct reader *reader, const esi_segment *segment, uint64_t count)
 {
@@ -450,27 +490,27 @@ static es_err reader_match_bytes(struct reader *reader, const esi_segment *segme
         return ES_ETRUNCATED;
     reader->bit_offset += 8 * count;
     if (literal_binds(value, ESI_BIND_BIN))
-        *(es_bin *)esi_wanted(value.w).variable = bytes;
+        return reader_bind(reader, segment, &bytes, sizeof bytes);
     if (!literal_binds(value, ESI_BIND_SEGMENTS))
         return ES_OK;
-    int64_t covered = segments_match(esi_segments_of(value.w), bytes);
+    int64_t covered = segments_match(esi_segments_of(value.w), bytes, reader->bindings);
     if (covered == ES_ETRUNCATED && segment_type(segment) == ESI_SEGMENT_REST)
         return ES_ETRUNCATED;
     return covered == (int64_t)count ? ES_OK : ES_EPROTO;
 }
 
 /* Of ES_FLOAT() with a variable or ES_ANY. */
-static es_err segment_bind_float(const esi_segment *segment, uint64_t bits)
+static es_err reader_bind_float(struct reader *reader, const esi_segment *segment, uint64_t bits)
 {
     const double real = segment_decode_float(segment, bits);
     const bool is_single = segment->kind & ESI_SEGMENT_BINDS_FLOAT;
     if (!isfinite(real) || (is_single && !isfinite((float)real)))
         return ES_EPROTO;
+    if (segment->value.w == ESI_ANY_WORD)
+        return ES_OK;
     if (is_single)
-        *(float *)esi_wanted(segment->value.w).variable = (float)real;
-    else if (segment->value.w != ESI_ANY_WORD)
-        *(double *)esi_wanted(segment->value.w).variable = real;
-    return ES_OK;
+        return reader_bind(reader, segment, &(float){(float)real}, sizeof(float));
+    return reader_bind(reader, segment, &real, sizeof real);
 }
 
 static es_err reader_match(struct reader *reader, const esi_segment *segment)
@@ -482,7 +522,7 @@ static es_err reader_match(struct reader *reader, const esi_segment *segment)
         if (error != ES_OK)
             return error;
     } else if (segment_type(segment) == ESI_SEGMENT_BYTES) {
-        number = segment_count(segment);
+        number = reader_count(reader, segment);
     } else {
         number = is_value ? segment_number(segment) : (struct esi_integer){reader_rest(reader).size, false};
     }
@@ -491,17 +531,18 @@ static es_err reader_match(struct reader *reader, const esi_segment *segment)
     if (segment_has_bytes(segment))
         return number.is_negative ? ES_EPROTO : reader_match_bytes(reader, segment, number.low);
     if (segment_is_float(segment) && !is_value)
-        return segment_bind_float(segment, number.low);
+        return reader_bind_float(reader, segment, number.low);
     if (esi_tag(segment->value.w) != ESI_TAG_BINDER)
         return ES_OK;
-    struct esi_wanted binder = esi_wanted(segment->value.w);
-    return esi_integer_store(number, binder.kind, binder.variable) ? ES_OK : ES_EPROTO;
+    if (!esi_integer_fits(number, esi_integer_type_of(esi_wanted(segment->value.w).kind)))
+        return ES_EPROTO;
+    return reader_bind(reader, segment, &number.low, sizeof number.low);
 }
 
 /* As es_unpack(). */
-static int64_t segments_match(const struct esi_segments *pattern, es_bin input)
+static int64_t segments_match(const struct esi_segments *pattern, es_bin input, struct esi_bindings *bindings)
 {
-    struct reader reader = {input, 0};
+    struct reader reader = {input, 0, bindings};
     for (uint32_t i = 0; i < pattern->count; i++) {
         es_err error = reader_match(&reader, &pattern->first[i]);
         if (error != ES_OK)
@@ -510,17 +551,35 @@ static int64_t segments_match(const struct esi_segments *pattern, es_bin input)
     return (int64_t)(reader.bit_offset / 8);
 }
 
+struct unpacking {
+    const struct esi_segments *pattern;
+    es_bin input;
+    int64_t result;
+};
+
+static bool unpacking_attempt(struct esi_bindings *bindings, void *context)
+{
+    struct unpacking *unpacking = context;
+    unpacking->result = segments_match(unpacking->pattern, unpacking->input, bindings);
+    if (unpacking->result < 0)
+        return false;
+    esi_bindings_commit(bindings);
+    return true;
+}
+
 int64_t esi_unpack(es_bin bytes, const esi_segment *segments, size_t count)
 {
     uint64_t words[4];
-    return segments_match(esi_segments_of(esi_binary(words, segments, count).w), bytes);
+    struct unpacking unpacking = {esi_segments_of(esi_binary(words, segments, count).w), bytes, 0};
+    esi_bindings_try(unpacking_attempt, &unpacking);
+    return unpacking.result;
 }
 
-bool esi_binary_match(uint64_t word, const struct esi_segments *pattern)
+bool esi_binary_match(uint64_t word, const struct esi_segments *pattern, struct esi_bindings *bindings)
 {
     es_bin bytes;
     if (es_get_bin((es_term){word}, &bytes))
-        return segments_match(pattern, bytes) == (int64_t)bytes.size;
+        return segments_match(pattern, bytes, bindings) == (int64_t)bytes.size;
     if (esi_is_box(word, ESI_BIN_SEGMENTS))
         esi_segments_were_read();
     if (esi_term_is_freed(word))

@@ -5,6 +5,7 @@
 #define TERM_BINARY_H
 
 #include <engset/binary.h>
+#include "term/bindings.h"
 
 /* The four words of ES_BINARY(). They are a box if all segments are values, and otherwise a binder. */
 struct __attribute__((may_alias)) esi_segments {
@@ -43,8 +44,9 @@ void esi_binary_read(uint64_t word, size_t offset, uint8_t *to, size_t size);
 /* As memcmp() for the first `size` bytes of two bitstrings of any kind. */
 int esi_binary_compare(uint64_t a, uint64_t b, size_t size);
 
-/* Returns whether `word` is a binary that the pattern covers. */
-bool esi_binary_match(uint64_t word, const struct esi_segments *pattern);
+/* Returns whether `word` is a binary that the pattern covers, and appends the new values of its
+ * variables to `bindings`. A count sees the values that are there. */
+bool esi_binary_match(uint64_t word, const struct esi_segments *pattern, struct esi_bindings *bindings);
 
 /* Called for a mistake of the program: the module proc ends the calling process here. Set once, before there
  * are threads. */

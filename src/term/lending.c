@@ -4,7 +4,7 @@
 
 enum { DEPTH_MAX = 32 }; /* each cell of a list counts as a level */
 
-/* In doubt this is true. It does not ask whether the match succeeds: one that fails may write its variables too. */
+/* In doubt this is true. It does not ask whether the match succeeds. */
 static bool match_may_lend(uint64_t term, uint64_t pattern, int depth)
 {
     if (esi_tag(pattern) == ESI_TAG_BINDER)

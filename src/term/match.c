@@ -1,8 +1,7 @@
 /* match.c - matches any pattern, for the cases that engset/match.h does not do inline; and sorts map
  * literals. */
-#undef ESI_RUNTIME        /* treated as code of a program: the memory that it reads may be freed */
-#undef __clang_analyzer__ /* this file needs the inline functions that the header hides from analysers */
-#include <engset/match.h>
+#undef ESI_RUNTIME /* treated as code of a program: the memory that it reads may be freed */
+#include "term/match.h"
 
 #include "base/assert.h"
 #include "term/binary.h"
@@ -75,52 +74,60 @@ bool esi_bind(uint64_t word, uint64_t kind, void *variable)
     case ESI_BIND_U16:
         return bind_narrow(word, kind, variable);
     case ESI_BIND_SEGMENTS:
-        return esi_binary_match(word, variable);
+        return esi_match_any(word,
+                             (uintptr_t)variable + ESI_TAG_BINDER); /* for code that 0.8.0 has compiled */
     default:
         esi_panic(__FILE__, __LINE__, "a binder is of a known kind");
     }
 }
 
-static bool match(uint64_t term, uint64_t pattern, unsigned depth);
+static bool match(uint64_t word, uint64_t pattern, unsigned depth, struct esi_bindings *bindings);
 
-static bool match_words(const uint64_t *have, const uint64_t *want, uint64_t count, unsigned depth)
+ESI_INLINE bool match_variable(uint64_t word, uint64_t kind, void *variable, struct esi_bindings *bindings)
 {
-    for (uint64_t i = 0; i < count; i++) {
-        switch (esi_tag(want[i])) {
-        case ESI_TAG_INT:
-        case ESI_TAG_ATOM:
-        case ESI_TAG_PID:
-            if (have[i] != want[i])
-                return false;
-            break;
-        case ESI_TAG_BINDER:
-            if (!esi_match_element(have[i], esi_wanted(want[i])))
-                return false;
-            break;
-        case ESI_TAG_CONST:
-            if (want[i] != ESI_ANY_WORD && have[i] != want[i])
-                return false;
-            break;
-        default:
-            if (!match(have[i], want[i], depth))
-                return false;
-        }
+    esi_cell *value = esi_bindings_append(bindings, variable, kind);
+    return value && esi_bind_cell(word, kind, value);
+}
+
+/* Matches an element. The common kinds of binders are constants here, so that they need no table. */
+ESI_INLINE bool match_word(uint64_t word, uint64_t pattern, unsigned depth, struct esi_bindings *bindings)
+{
+    if (esi_tag(pattern) != ESI_TAG_BINDER) {
+        if (esi_word_is_pointer(pattern))
+            return match(word, pattern, depth, bindings);
+        return word == pattern || pattern == ESI_ANY_WORD;
     }
-    return true;
+    const struct esi_wanted binder = esi_wanted(pattern);
+    if (binder.kind == ESI_BIND_TERM)
+        return match_variable(word, ESI_BIND_TERM, binder.variable, bindings);
+    if (binder.kind == ESI_BIND_I64)
+        return match_variable(word, ESI_BIND_I64, binder.variable, bindings);
+    if (binder.kind == ESI_BIND_PID)
+        return match_variable(word, ESI_BIND_PID, binder.variable, bindings);
+    if (binder.kind == ESI_BIND_SEGMENTS)
+        return esi_binary_match(word, binder.variable, bindings);
+    esi_cell *value = esi_bindings_append(bindings, binder.variable, binder.kind);
+    return value && esi_bind(word, binder.kind, value);
 }
 
 /* `want` must be the box of a tuple. */
-static inline bool match_tuple(uint64_t word, const uint64_t *want, unsigned depth)
+ESI_INLINE bool match_tuple(uint64_t word, const uint64_t *want, unsigned depth,
+                            struct esi_bindings *bindings)
 {
     const uint64_t *have = esi_box(word);
     if (esi_tag(word) != ESI_TAG_BOX || word == 0)
         return false;
     if (have[0] != want[0])
         return esi_is_other(word, have[0]);
-    return match_words(have + 1, want + 1, esi_header_count(want[0]), depth);
+    const uint64_t count = esi_header_count(want[0]);
+    for (uint64_t i = 1; i <= count; i++) {
+        if (!match_word(have[i], want[i], depth, bindings))
+            return false;
+    }
+    return true;
 }
 
-static bool match_map(uint64_t word, const uint64_t *want, unsigned depth)
+static bool match_map(uint64_t word, const uint64_t *want, unsigned depth, struct esi_bindings *bindings)
 {
     es_term map = {word};
     uint64_t count = esi_header_count(want[0]);
@@ -128,57 +135,132 @@ static bool match_map(uint64_t word, const uint64_t *want, unsigned depth)
         return false;
     for (uint64_t i = 0; i < count; i++) {
         es_term key = {want[1 + i]}, value = es_map_get(map, key);
-        if (es_is_none(value) || !match(value.w, want[1 + count + i], depth))
+        if (es_is_none(value) || !match_word(value.w, want[1 + count + i], depth, bindings))
             return false;
     }
     return true;
 }
 
-static bool match(uint64_t word, uint64_t pattern, unsigned depth)
+static bool match_list(uint64_t word, uint64_t pattern, unsigned depth, struct esi_bindings *bindings)
 {
-    es_term term = {word}, same = {pattern};
-    for (; esi_tag(pattern) == ESI_TAG_CONS && depth < PATTERN_DEPTH_MAX;) {
+    for (; esi_tag(pattern) == ESI_TAG_CONS; pattern = esi_cons(pattern)[1]) {
         if (esi_tag(word) != ESI_TAG_CONS)
             return false;
         if (word == pattern)
             return true;
-        if (!match(esi_cons(word)[0], esi_cons(pattern)[0], depth + 1))
+        if (!match_word(esi_cons(word)[0], esi_cons(pattern)[0], depth + 1, bindings))
             return false;
         word = esi_cons(word)[1];
-        pattern = esi_cons(pattern)[1];
-        term.w = word;
-        same.w = pattern;
     }
-    if (esi_tag(pattern) == ESI_TAG_BINDER) {
-        const uint64_t *binder = (const uint64_t *)(uintptr_t)(pattern - ESI_TAG_BINDER);
-        return esi_bind(word, binder[0], (void *)(uintptr_t)binder[1]);
-    }
-    if (pattern == ESI_ANY_WORD)
-        return true;
+    return match_word(word, pattern, depth, bindings);
+}
+
+/* `pattern` is a box or a list cell. */
+static bool match(uint64_t word, uint64_t pattern, unsigned depth, struct esi_bindings *bindings)
+{
     if (pattern == 0 || word == 0)
         return false;
     if (word == pattern)
         return true;
-    if (esi_tag(pattern) != ESI_TAG_BOX && esi_tag(pattern) != ESI_TAG_CONS)
-        return false;
-    if (depth < PATTERN_DEPTH_MAX && esi_tag(pattern) == ESI_TAG_BOX) {
+    if (depth < PATTERN_DEPTH_MAX) {
+        if (esi_tag(pattern) == ESI_TAG_CONS)
+            return match_list(word, pattern, depth, bindings);
         const uint64_t *want = esi_box(pattern);
         if (esi_header_kind(want[0]) == ESI_TUPLE)
-            return match_tuple(word, want, depth + 1);
+            return match_tuple(word, want, depth + 1, bindings);
         if (esi_header_kind(want[0]) == ESI_MAP_LITERAL)
-            return match_map(word, want, depth + 1);
+            return match_map(word, want, depth + 1, bindings);
     }
-    return es_equal(term, same);
+    return es_equal((es_term){word}, (es_term){pattern});
+}
+
+ESI_INLINE bool match_whole(uint64_t term, uint64_t pattern, struct esi_bindings *bindings)
+{
+    /* The pattern is nearly always a tuple. */
+    if (esi_is_box(pattern, ESI_TUPLE))
+        return match_tuple(term, esi_box(pattern), 1, bindings);
+    if (esi_term_is_freed(term))
+        return esi_is_other(term, ESI_FREED);
+    return match_word(term, pattern, 0, bindings);
+}
+
+bool esi_match_decide(uint64_t term, uint64_t pattern, struct esi_bindings *bindings)
+{
+    return match_whole(term, pattern, bindings);
+}
+
+struct several {
+    const uint64_t *terms, *patterns;
+    size_t count;
+    bool binds;
+};
+
+static bool several_attempt(struct esi_bindings *bindings, void *context)
+{
+    const struct several *several = context;
+    for (size_t i = 0; i < several->count; i++) {
+        if (!esi_match_decide(several->terms[i], several->patterns[i], bindings))
+            return false;
+    }
+    if (several->binds)
+        esi_bindings_commit(bindings);
+    return true;
+}
+
+bool esi_match_test(uint64_t term, uint64_t pattern)
+{
+    return esi_bindings_try(several_attempt, &(struct several){&term, &pattern, 1, false});
+}
+
+bool esi_match_both(const uint64_t terms[2], const uint64_t patterns[2])
+{
+    return esi_bindings_try(several_attempt, &(struct several){terms, patterns, 2, true});
+}
+
+void *(*esi_match_allocate)(size_t bytes);
+
+struct saving_match {
+    uint64_t term, pattern;
+    struct esi_old_values *saved;
+};
+
+static bool saving_attempt(struct esi_bindings *bindings, void *context)
+{
+    const struct saving_match *match = context;
+    if (!esi_match_decide(match->term, match->pattern, bindings))
+        return false;
+    struct esi_old_values *saved = match->saved;
+    saved->count = (size_t)(bindings->next - bindings->first);
+    if (saved->count > ESI_SAVED_FEW)
+        saved->many = esi_match_allocate(saved->count * sizeof *saved->many);
+    struct esi_binding *old = esi_old_bindings(saved);
+    for (const struct esi_binding *binding = bindings->first; binding < bindings->next; binding++, old++) {
+        old->variable = binding->variable;
+        old->bytes = binding->bytes;
+        memcpy(&old->value, binding->variable, binding->bytes);
+        esi_binding_store(binding);
+    }
+    return true;
+}
+
+bool esi_match_saving(uint64_t term, uint64_t pattern, struct esi_old_values *saved)
+{
+    return esi_bindings_try(saving_attempt, &(struct saving_match){term, pattern, saved});
+}
+
+static __attribute__((noinline, cold)) bool match_many_variables(uint64_t term, uint64_t pattern)
+{
+    return esi_bindings_try(several_attempt, &(struct several){&term, &pattern, 1, true});
 }
 
 bool esi_match_any(uint64_t term, uint64_t pattern)
 {
-    /* The pattern is nearly always a tuple. */
-    if (esi_is_box(pattern, ESI_TUPLE))
-        return match_tuple(term, esi_box(pattern), 1);
-    if (esi_term_is_freed(term))
-        return esi_is_other(term, ESI_FREED);
-    return match(term, pattern, 0);
+    struct esi_binding few[ESI_BINDINGS_FEW];
+    struct esi_bindings bindings = {few, few, few + ESI_BINDINGS_FEW, false};
+    if (!match_whole(term, pattern, &bindings))
+        return bindings.is_full && match_many_variables(term, pattern);
+    esi_bindings_commit(&bindings);
+    return true;
 }
 
 /* Sorts the pairs in place, by insertion: literals have at most 16. */

@@ -2,6 +2,7 @@ module_sources = files(
   'analyze.c',
   'atom.c',
   'binary.c',
+  'bindings.c',
   'build.c',
   'builder.c',
   'compare.c',

@@ -194,6 +194,22 @@ SWEEP(esi_match_lending, MAY_END)
     EXPECT(matches);
 }
 
+SWEEP(esi_match_saving, MAY_END)
+{
+    int n[ESI_SAVED_FEW + 1] = {0};
+    struct esi_old_values saved;
+    const es_literal term = ES_LIST(1, 2, 3, 4, 5, 6, 7);
+    const es_literal pattern = ES_LIST(&n[0], &n[1], &n[2], &n[3], &n[4], &n[5], &n[6]);
+    EXPECT(TRY(esi_match_saving(term.w, pattern.w, &saved)));
+    EXPECT(!esi_rx_guard(&saved, false));
+    EXPECT(n[6] == 0);
+}
+
+SWEEP(esi_rx_guard, TAKES_NOTHING)
+{
+    EXPECT(!TRY(esi_rx_guard(&(struct esi_old_values){0}, false)));
+}
+
 SWEEP(es_match_literal, MAY_END)
 {
     es_term a = deep_term(), b = deep_term();

@@ -61,6 +61,18 @@ TEST(test_a_varint_has_up_to_64_bits)
     assert_int_equal(es_unpack(BYTES("\x81\0"), ES_UINT(ES_VARINT, 1)), ES_EPROTO);
 }
 
+TEST(test_pack_rejects_bytes_that_it_would_overwrite)
+{
+    char buffer[9] = "abcdefgh";
+    assert_int_equal(es_pack(buffer, 8, ES_SIZED(8, es_bytes(buffer, 3))), ES_EINVAL);
+    assert_int_equal(es_pack(buffer + 1, 7, "x", ES_BINARY(es_bytes(buffer, 2))), ES_EINVAL);
+    assert_int_equal(es_pack(buffer, 8, "x", es_bytes(buffer + 2, 2)), ES_EINVAL);
+    assert_string_equal(buffer, "abcdefgh");
+    assert_int_equal(es_pack(buffer, 8, "x", es_bytes(buffer + 3, 2), es_bytes(buffer + 1, 0)), 3);
+    assert_int_equal(es_pack(buffer + 3, 5, es_bytes(buffer, 3)), 3);
+    assert_string_equal(buffer, "xdexdegh");
+}
+
 TEST(test_pack_writes_nothing_that_does_not_fit)
 {
     char buffer[8] = "before";
