@@ -125,11 +125,11 @@ ES_API es_ref esi_send_later(es_term to, es_term message, int64_t time_ms, bool 
 
 #ifndef __cplusplus
 /* es_start_timer() sends {timeout, Ref, x} to `to` after `time_ms`; es_send_after() sends x itself. `to` is a
- * pid or a local name, which is looked up when the timer expires. A timer for a process of another node
- * sends nothing. A timer never expires early.
+ * pid of any node, or a local name, which is looked up when the timer expires. A timer never expires early.
  * es_start_timer_at() and es_send_at() take an absolute time, es_now_ns() / 1,000,000. A negative time ends
  * the caller with {badarg, start_timer}, missing memory with system_limit. A timer is cancelled when its
- * receiver ends, but not when the process that started it ends. Process only. Source: erlang:start_timer/4,
+ * receiver on this node ends, but not when the process that started it ends. A timer for another node runs on
+ * this one, and its message does not wait for a busy connection. Process only. Source: erlang:start_timer/4,
  * send_after/4. */
 #define es_start_timer(time_ms, to, x) \
     esi_send_later(esi_lend(ESI_TO(to)), esi_lend(ES_T(x)), (time_ms), true, false)

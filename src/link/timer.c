@@ -18,6 +18,9 @@
  *   T4  While a timer is in a book, its block is charged to the process that started it. If that is not the
  *       receiver, `is_counted` is set for that time, and a word behind the struct esi_timer holds its id.
  *
+ * A timer cannot send to another node while it holds a wheel's lock. It sends {To, Message} to a relay instead:
+ * to net_kernel, which exists while the node is in a cluster, or in an isolated child to esi_home_relay.
+ *
  * Locks: a wheel's, then those of a push. */
 
 #include <engset/link.h>
@@ -30,6 +33,7 @@
 #include "link/timer_sample.h"
 #include "platform/clock.h"
 #include "proc/mailbox/block.h"
+#include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
 #include "proc/process/charge.h"
@@ -124,7 +128,7 @@ ESI_INLINE bool has_noted(struct esi_process *self, uint64_t id, unsigned wheel)
 /* {timeout, Ref, Message} was built before the timer's place was known. No other thread has the block yet. */
 static void write_place(struct esi_message *message, uint64_t place)
 {
-    bool is_relayed = esi_home_relay && message->to == esi_home_relay;
+    const bool is_relayed = es_tuple_size(message->term) == 2;
     es_term timeout = is_relayed ? es_tuple_get(message->term, 1) : message->term;
     uint64_t *ref = (uint64_t *)(uintptr_t)esi_box(timeout.w)[2];
     ref[2] = place;
@@ -165,8 +169,7 @@ static uint64_t deadline(int64_t time_ms, bool absolute)
     return (absolute ? 0 : esi_clock_now_ns()) + (uint64_t)time_ms * ESI_NS_PER_MS;
 }
 
-/* Finds the receiver: a local process, a name, or one that cannot be reached from here (`*id` and `*name`
- * stay 0). */
+/* Finds the receiver: a local process, a name, or a process of another node (`*id` and `*name` stay 0). */
 static inline bool get_receiver(es_term to, uint64_t *id, es_atom *name)
 {
     es_pid pid;
@@ -190,7 +193,7 @@ ESI_INLINE es_err timer_build(bool is_for_starter, uint64_t number, es_term mess
     return esi_message_copy_behind(payload_bytes, es_lend(ES_TUPLE(es_am_timeout, ref, message)), out);
 }
 
-/* As timer_build(), in an isolated child, for the receiver `to` in the node. */
+/* As timer_build(), for a relay that sends the message to `to`. */
 static es_err timer_build_relayed(es_term to, uint64_t number, es_term message, bool wrapped,
                                   struct esi_message **out)
 {
@@ -223,6 +226,9 @@ timer_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, boo
     es_err error;
     if (__builtin_expect(esi_home_relay != 0, 0) && !id && !(name.w && esi_name_find(name))) {
         id = esi_home_relay;
+        error = timer_build_relayed(to, number, message, wrapped, &block);
+    } else if (__builtin_expect(!id && !name.w, 0) && esi_is_remote(to)) {
+        name = es_am_net_kernel;
         error = timer_build_relayed(to, number, message, wrapped, &block);
     } else {
         error = timer_build(id == self->id, number, message, wrapped, &block);

@@ -137,7 +137,7 @@ static void terminate_child(struct esi_gen *gen, struct esi_supervisor *s, es_te
     if (esi_sup_is_simple(s) && !es_get_pid(id, &pid)) {
         ANSWER_ERROR(es_am_simple_one_for_one);
     } else if (!child) {
-        if (esi_sup_is_simple(s) && !es_is_alive(pid))
+        if (esi_sup_is_simple(s) && !pid.node && !es_is_alive(pid))
             ANSWER(es_am_ok);
         else
             ANSWER_ERROR(es_am_not_found);

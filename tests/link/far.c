@@ -428,13 +428,20 @@ ALONE(nothing_for_a_pid_of_another_node_reaches_the_local_process_with_its_numbe
     EXPECT(is_quiet());
 }
 
+static void asks_whether_alive(const es_pid *pid)
+{
+    es_is_alive(*pid);
+}
+
 ALONE(a_pid_of_another_node_is_not_taken_for_the_local_process_with_its_number)
 {
     es_pid locals[] = {es_self(), es_spawn_link(waits)};
     for (int i = 0; i < 2; i++) {
         es_pid far = twin_of(locals[i]);
         es_info info;
-        EXPECT(!es_is_alive(far));
+        es_ref monitor;
+        es_spawn_monitor(&monitor, asks_whether_alive, &far);
+        EXPECT(got_down(monitor, ES_ANY, ES_TUPLE(es_am_badarg, ES_ANY)));
         EXPECT(!es_process_info(far, &info));
         EXPECT(es_register(a_name, far) == ES_ENOPROC);
         EXPECT(es_set_group_leader(far, locals[i]) == ES_EINVAL);

@@ -1,5 +1,5 @@
 module_tests = ['cluster', 'global', 'nodes', 'services', 'order', 'plan', 'run']
-module_tests += ['failover', 'failover_steps', 'machines', 'options', 'restarts']
+module_tests += ['failover', 'failover_steps', 'machines', 'options', 'remote_pid', 'restarts']
 
 module_tests += ['applications', 'environment', 'rotation', 'service_crash', 'stalled_stop', 'urgent']
 module_timeouts += {'failover': 2 * test_timeout, 'global': 2 * test_timeout}

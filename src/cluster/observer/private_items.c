@@ -75,7 +75,7 @@ static void peers_build(es_builder *b, es_pid pid, uint64_t order)
 {
     es_info info;
     /* As in Erlang, the process first handles the signals that it has got. */
-    const bool lives = es_is_alive(pid) && es_process_info(pid, &info);
+    const bool lives = !pid.node && es_is_alive(pid) && es_process_info(pid, &info);
     const int64_t expected = lives ? info.links + info.monitors + info.monitored_by : 0;
     struct peers peers = {.order = order,
                           .capacity = expected + PEERS_SPARE < PEERS_MAX ? (size_t)expected + PEERS_SPARE

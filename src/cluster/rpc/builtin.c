@@ -21,6 +21,7 @@
 #include "cluster/static_link.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
+#include "term/compare.h"
 
 ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_exit, group_leader,
          reductions_, memory_, nofile, total, otp_release, process_count, process_limit, atom_count,
@@ -113,6 +114,8 @@ static es_term is_alive(es_term arguments)
     es_pid pid;
     if (!es_get_pid(first_of(arguments), &pid))
         es_exit(es_am_badarg);
+    if (pid.node && !esi_node_is_here(esi_atom_of_index(pid.node)))
+        es_exit(es_am_badarg); /* Erlang's reason, and no crash report for a peer's mistake */
     return es_from_atom(es_is_alive(pid) ? es_am_true : es_am_false);
 }
 ES_EXPORT(erlang, is_process_alive, 1, is_alive);

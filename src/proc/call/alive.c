@@ -15,7 +15,10 @@
 #include "proc/node/outside.h"
 #include "proc/process/end_state.h"
 #include "proc/process/exited.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/schedule.h"
+#include "term/atom.h"
+#include "term/compare.h"
 
 /* Longer than a deferred kill and the wait for linked children together. */
 enum { EXIT_WAIT_MS = 5000 };
@@ -111,9 +114,22 @@ static bool is_there_from_outside(es_pid pid)
     return is_here;
 }
 
+/* A pid of an earlier run of this node has a node too, but its process is known to be gone. */
+static bool is_of_another_node(es_pid pid)
+{
+    return pid.node && !esi_node_is_here(esi_atom_of_index(pid.node));
+}
+
 bool es_is_alive(es_pid pid)
 {
+    static const char remote[] = "the process belongs to another node. Use es_monitor()";
     struct esi_process *self = esi_enter();
+    if (is_of_another_node(pid)) {
+        if (self)
+            esi_misuse_badarg(self, "is_alive", remote);
+        es_fail(ES_EINVAL, "is_alive: %s", remote);
+        return false;
+    }
     if (!self)
         return is_there_from_outside(pid);
     bool is_alive = es_pid_equal(pid, esi_process_pid(self));
