@@ -499,6 +499,9 @@ static __attribute__((noinline)) void alt_choose(struct esi_alt *alt, uintptr_t 
     } while (chosen->kind == ESI_GUARD_CONVERSATION && alt_undo_choice(self, alt));
     if (alt->error == ES_EINVAL)
         esi_misuse_badarg(self, "alt", "es_alt_send() on a channel of given objects. Use es_chan_give()");
+    if (alt->error == ES_ECLOSED && chosen->kind == ESI_GUARD_SEND)
+        esi_misuse_check_late_sender(self, esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan),
+                                     NULL);
     if (alt->error == ES_ECLOSED && chosen->kind <= ESI_GUARD_SEND)
         esi_misuse_explain_closed(self, esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan),
                                   end_of_guard(chosen));

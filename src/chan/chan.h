@@ -29,6 +29,7 @@ struct esi_chan {
     bool is_barrier;                 /* barrier.h */
     bool has_buffer : 1;             /* `values` is valid, not `maker` */
     uint8_t abandoned : 2;           /* a bit for each end: closed by an exit, and not logged yet */
+    bool has_lost_sender : 1;        /* the exit of a sender has closed the sending end */
     uint32_t size, capacity;         /* the bytes of a value, and how many may wait here */
     uint32_t count, first;           /* the values in `values`, which is a ring */
     _Atomic(uint32_t) plain_size;    /* `size`; 0: the values are boxed (boxed_value.h) */

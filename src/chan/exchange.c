@@ -102,9 +102,25 @@ static bool end_is_still_needed(const struct esi_chan *chan, int end)
     return chan->is_shared[end] && (chan->count > 0 || has_sender);
 }
 
+/* Does the sending end close with a sender, and not with the channel's user? A client creates a channel for a reply,
+ * passes the sending end in its request, and may exit before the reply. That must not terminate the server. */
+static bool end_closes_with_sender(const struct esi_chan *chan)
+{
+    const uint64_t owner = atomic_load_explicit(&chan->owner[ESI_CHAN_OUT], memory_order_relaxed);
+    if (owner == ESI_OWNED_BY_SENDERS)
+        return true;
+    if (chan->back || (owner & ESI_END_UNUSED)) /* a conversation checks its endpoints itself */
+        return false;
+    return owner != esi_chan_owner(chan, ESI_CHAN_IN);
+}
+
 void esi_exchange_abandon(struct esi_chan *chan, int end)
 {
-    if (end_is_still_needed(chan, end))
-        chan->abandoned |= (uint8_t)(1 << end);
+    if (end_is_still_needed(chan, end)) {
+        if (end == ESI_CHAN_OUT && end_closes_with_sender(chan))
+            chan->has_lost_sender = true;
+        else
+            chan->abandoned |= (uint8_t)(1 << end);
+    }
     esi_exchange_close(chan, end);
 }

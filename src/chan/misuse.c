@@ -18,15 +18,39 @@ void esi_misuse_not_owner(struct esi_process *self, int end)
     esi_end_with(self, es_from_atom(es_am_not_owner));
 }
 
+/* Are the fields still those of the channel of `generation`? They stay after it is freed, until its memory is used
+ * again. With the lock. */
+static bool chan_remembers(const struct esi_chan *chan, uint16_t generation)
+{
+    return chan->generation == (chan->size ? generation : esi_generation_next(generation));
+}
+
+void esi_misuse_check_late_sender(struct esi_process *self, struct esi_chan *chan, uint16_t generation,
+                                  void *object)
+{
+    char name[96];
+    esi_spin_lock(&chan->lock);
+    const bool is_late = chan->has_lost_sender && chan_remembers(chan, generation);
+    const bool was_shared = chan->is_shared[ESI_CHAN_OUT];
+    esi_chan_unlock(chan);
+    if (!is_late)
+        return;
+    if (object)
+        esi_payload_free((struct esi_payload){.kind = &esi_payload_object}, object);
+    esi_print_whom(name, sizeof name, esi_from_local_pid(self->id));
+    esi_log(ESI_LOG_WARNING, "%s exits with not_owner: its channel was closed %s", name,
+            was_shared ? "after its last sender. Start each sender with es_out() of the channel, between "
+                         "es_chan_share() and es_chan_close_after_senders()"
+                       : "when another sender exited. Several senders need es_chan_share()");
+    esi_end_with(self, es_from_atom(es_am_not_owner));
+}
+
 void esi_misuse_explain_closed(const struct esi_process *self, struct esi_chan *chan, uint16_t generation,
                                int end)
 {
     char name[96];
     esi_spin_lock(&chan->lock);
-    /* The other end may be closed, too. The fields stay until the memory is used again. */
-    const bool is_due =
-        (chan->abandoned & 1 << end) && chan->generation == (chan->size ? generation : generation + 1);
-    const bool was_left_to_senders = is_due && chan->owner[end] == ESI_OWNED_BY_SENDERS;
+    const bool is_due = (chan->abandoned & 1 << end) && chan_remembers(chan, generation);
     if (is_due)
         chan->abandoned ^= (uint8_t)(1 << end);
     esi_chan_unlock(chan);
@@ -40,12 +64,11 @@ void esi_misuse_explain_closed(const struct esi_process *self, struct esi_chan *
                 "the process that created the channel",
                 name);
     else
-        esi_log(
-            ESI_LOG_WARNING, "a value of %s is lost: its channel was closed %s", name,
-            was_left_to_senders
-                ? "after its last sender. Start each sender with es_out() of the channel, between "
-                  "es_chan_share() and es_chan_close_after_senders()"
-                : "when the process that held the sending end exited. Several senders need es_chan_share()");
+        esi_log(ESI_LOG_WARNING,
+                "a value of %s is lost: its channel was closed when the process that held the sending end "
+                "exited. "
+                "Pass that end as the argument of es_spawn(), or in ES_WITH_ENDS()",
+                name);
 }
 
 struct esi_process *esi_chan_enter(const void *handle, const char *function)

@@ -258,6 +258,7 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
     chan->senders = 0; /* and the fields of a conversation */
     chan->is_barrier = false;
     chan->abandoned = 0;
+    chan->has_lost_sender = false;
     esi_spin_unlock(&chan->lock);
     return chan;
 }
