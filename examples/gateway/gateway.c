@@ -111,7 +111,7 @@ static es_answer receiver_info(receiver_state *self, es_term message)
 {
     if (!es_match(message, ES_TUPLE(es_am_fd_ready, self->fd, ES_ANY, ES_ANY)))
         return es_unknown(message);
-    char text[TEXT_MAX + 1]; /* so the spool rejects a datagram that was truncated */
+    char text[TEXT_MAX]; /* a longer datagram is ES_ERANGE, and gets no reply */
     es_address sender;
     const int64_t size = es_recvfrom(self->fd, text, sizeof text, &sender, 0);
     if (size > 0 && spool_store(text, (size_t)size))

@@ -54,7 +54,23 @@ STORY(a_datagram_comes_whole_and_with_its_sender, "")
     EXPECT(es_recvfrom(b, buffer, sizeof buffer, NULL, ES_INFINITY) == 5);
 }
 
-STORY(an_empty_datagram_is_one_and_a_long_one_is_cut, "")
+REAL_STORY(a_stream_is_an_error_but_a_datagram_needs_no_sender, 1, "")
+{
+    char buffer[4];
+    int stream[2], datagrams[2];
+    EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, stream) == 0);
+    EXPECT(socketpair(AF_UNIX, SOCK_DGRAM, 0, datagrams) == 0);
+    EXPECT(write(stream[0], "ab", 2) == 2);
+    EXPECT(write(datagrams[0], "ab", 2) == 2);
+    EXPECT(es_recvfrom(stream[1], buffer, sizeof buffer, NULL, 0) == ES_EINVAL);
+    EXPECT(es_recvfrom(datagrams[1], buffer, sizeof buffer, NULL, 0) == 2);
+    for (int i = 0; i < 2; i++) {
+        close(stream[i]);
+        close(datagrams[i]);
+    }
+}
+
+STORY(an_empty_datagram_is_one_and_a_long_one_is_an_error, "")
 {
     es_address here, from;
     char buffer[4] = "----";
@@ -62,9 +78,13 @@ STORY(an_empty_datagram_is_one_and_a_long_one_is_cut, "")
     EXPECT(es_sendto(fd, "", 0, &here, in_ms(1000)) == 0);
     EXPECT(es_sendto(fd, "\0\xff\x80\n\r%s", 7, &here, in_ms(1000)) == 7);
     EXPECT(es_recvfrom(fd, buffer, sizeof buffer, &from, in_ms(1000)) == 0);
-    EXPECT(es_recvfrom(fd, buffer, sizeof buffer, &from, in_ms(1000)) == 4);
+    from.length = 0;
+    EXPECT(es_recvfrom(fd, buffer, sizeof buffer, &from, in_ms(1000)) == ES_ERANGE);
+    EXPECT(strstr(es_last_detail(), "the datagram has 7 bytes, and the buffer only 4"));
     EXPECT(memcmp(buffer, "\0\xff\x80\n", 4) == 0);
-    /* The rest of the datagram is lost. */
+    EXPECT(from.length == here.length);
+    EXPECT(es_sendto(fd, "full", 4, &here, in_ms(1000)) == 4);
+    EXPECT(es_recvfrom(fd, buffer, sizeof buffer, &from, in_ms(1000)) == 4);
     EXPECT(es_recvfrom(fd, buffer, sizeof buffer, &from, 0) == ES_ETIMEOUT);
 }
 
@@ -377,7 +397,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_datagram_comes_whole_and_with_its_sender),
-        cmocka_unit_test(an_empty_datagram_is_one_and_a_long_one_is_cut),
+        cmocka_unit_test(a_stream_is_an_error_but_a_datagram_needs_no_sender),
+        cmocka_unit_test(an_empty_datagram_is_one_and_a_long_one_is_an_error),
         cmocka_unit_test(interruptions_and_refusals_are_retried),
         cmocka_unit_test(a_flood_is_survived_and_what_arrives_is_in_order),
         cmocka_unit_test(one_receives_while_others_send_at_the_same_socket),

@@ -128,6 +128,8 @@ ssize_t esi_sim_datagram_receive(struct esi_sim_socket *s, void *buffer, size_t 
         count = -1;
     else if (from)
         esi_sim_address_write(&d->from, s->family, from, length);
+    if (count >= 0 && (flags & MSG_TRUNC))
+        count = (ssize_t)d->size;
     if (flags & MSG_PEEK)
         return count;
     esi_list_remove(&d->in_datagrams); /* also if it could not be copied, as in Linux */
