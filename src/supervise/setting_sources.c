@@ -206,16 +206,14 @@ static es_term value_parse(const struct reader *r, const struct assignment *a)
 static void value_set(struct reader *r, const struct assignment *a)
 {
     const bool must_be_term = esi_setting_must_be_term(a->text);
-    const es_term value = value_parse(r, a);
+    const bool would_be_cut = strchr(a->text, '%') && !must_be_term; /* as if a comment began there */
+    const es_term value = would_be_cut ? es_none() : value_parse(r, a);
     if (es_is_none(value) && must_be_term)
         reader_fail(r, a);
     if (es_is_none(value)) {
         reader_set(r, a, es_lend(ES_T(a->text)));
         return;
     }
-    if (!must_be_term && strchr(a->text, '%'))
-        reader_warn(r, "%s.%s: %% begins a comment: quote a string that contains one", a->application,
-                    es_atom_text(a->key));
     reader_set(r, a, value);
     es_drop(value);
 }

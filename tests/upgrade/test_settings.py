@@ -75,13 +75,12 @@ class Settings(unittest.TestCase):
         self.assertIn(b'a map begins with #{', self.stderr)
 
     def test_a_text_needs_no_quotes(self) -> None:
-        for text in '0.0.0.0:8080', '[::1]:80', '[fe80::1%eth0]:80', '/var/a b', 'a.db', 'x://u:p%40@h/d?a=b', 'Müller', '#ff0000', 'a' * 300:
+        for text in '0.0.0.0:8080', '[::1]:80', '[fe80::1%eth0]:80', '/var/a b', 'a.db', 'x://u:p%40@h/d?a=b', 'Müller', '#ff0000', 'a%20b', '50%', 'a' * 300:
             self.assertEqual(self.read('--set', 'shop.name=' + text), text.encode())
 
     def test_a_term_keeps_its_meaning(self) -> None:
-        for text, term in ('16#ff', b'255'), ('$a', b'97'), ('a.', b'a'), ('"a"', b'[97]'), ('[1] % one', b'[1]'), ('a%20b', b'a'):
+        for text, term in ('16#ff', b'255'), ('$a', b'97'), ('a.', b'a'), ('"a"', b'[97]'), ('[1] % one', b'[1]'):
             self.assertEqual(self.read('--set', 'shop.name=' + text), term)
-            self.assertEqual(b'begins a comment' in self.stderr, text == 'a%20b')
 
     def test_a_malformed_term_is_an_error_that_names_the_setting(self) -> None:
         for text in '[sesame', ' {sesame,}', '\x85[sesame', '#{sesame}', '# {sesame', '"sesame', "'sesame", '<<"sesame">', '[a:b]', '%{a: sesame}', '“sesame”':
