@@ -1,7 +1,7 @@
 /* fields.c - an entity with transient fields and a growing list, and es_entity_key(). */
 #include "fixture.h"
 
-ES_ATOMS(join, bid, bids, key_in, initial, change, final, call_, cast_);
+ES_ATOMS(limit, join, bid, bids, key_in, initial, change, final, call_, cast_);
 
 typedef struct {
     es_term bids;
@@ -78,6 +78,49 @@ STORY(a_transient_field_causes_no_write_and_is_zero_after_a_load, "")
     shard_open();
     es_ask(ONE, ES_TUPLE(bid, 6), ES_INFINITY, false);
     es_ask(ONE, bids, ES_INFINITY, ES_LIST(6, 5));
+}
+
+/* The recipe of docs/how-to/entities.md. Version 1 is `account`. */
+typedef struct {
+    int64_t limit;
+} card;
+ES_STRUCT(card, limit);
+
+static es_answer card_call(card *self, es_term request, es_from from)
+{
+    (void)from;
+    es_match(request, &self->limit);
+    return es_reply(self->limit);
+}
+
+static es_err card_change(card *self, es_term old, es_term extra)
+{
+    (void)old;
+    if (!es_match(extra, ES_MAP(limit, ES_ANY)))
+        self->limit = 100;
+    return ES_OK;
+}
+ES_SERVER(card_server, card, .call = card_call, .code_change = card_change, .state = ES_STATE(card));
+
+static void version_run(const es_behaviour *server, int32_t stored_version)
+{
+    shard_close();
+    spec.server = server;
+    spec.stored_version = stored_version;
+    shard_open();
+}
+
+STORY(a_new_field_keeps_its_value_through_a_rollback_and_a_second_upgrade, "")
+{
+    bank_start();
+    number_of(ONE, add);
+    version_run(&card_server, 2);
+    EXPECT_INT(number_of(ONE, get), 100);
+    es_ask(ONE, 500, ES_INFINITY, 500);
+    version_run(&account_server, 1);
+    number_of(ONE, add);
+    version_run(&card_server, 2);
+    EXPECT_INT(number_of(ONE, get), 500);
 }
 
 static void expect_key_in_each_callback(const es_behaviour *server, int32_t stored_version)
