@@ -12,6 +12,7 @@
 #define ENGSET_MUTEX_H
 
 #include <engset/base.h>
+#include <engset/strict.h>
 
 ES_BEGIN_DECLS
 
@@ -36,8 +37,9 @@ typedef struct es_mutex {
  *   ES_EDEADLK  the caller already holds the lock
  *   ES_ENOMEM   the caller does not hold the lock
  *
- * Any thread. */
-ES_API es_err es_mutex_lock(es_mutex *mutex);
+ * A call that ignores the result does not compile. Any thread. */
+ES_API ES_CHECKED es_err es_mutex_lock(es_mutex *mutex);
+#define es_mutex_lock(mutex) ESI_MUST_USE(es_mutex_lock, mutex)
 
 /* Unlocks the mutex, and gives it to the process or thread that has waited longest. ES_EINVAL: the caller
  * does not hold it. Any thread. */

@@ -37,7 +37,7 @@ ES_API es_request esi_send_request(es_term to, es_term request);
 ES_API es_err esi_check_response(es_term message, es_request request, es_term *out);
 ES_API es_err esi_requests_add(es_requests *set, es_request request, es_term label);
 ES_API es_err esi_requests_check(es_requests *set, es_term message, bool is_delete, es_response *out);
-ES_API es_term esi_multi_call(es_term nodes, es_atom name, es_term request, int64_t timeout_ms);
+ES_API ES_CHECKED es_term esi_multi_call(es_term nodes, es_atom name, es_term request, int64_t timeout_ms);
 
 #ifndef __cplusplus
 /* Sends the request `x` to `to`: a pid, a local name, ES_AT(name, node) as ES_TUPLE(name, node), or a term
@@ -94,7 +94,7 @@ ES_API es_err es_requests_wait(es_requests *set, int64_t timeout_ms, bool is_del
  * atoms, the caller ends with {badarg, multi_call}. In a thread that is not a process the result is
  * es_none(). Source: gen_server:multi_call/4. */
 #define es_multi_call(nodes, name, request, timeout_ms) \
-    esi_multi_call(esi_lend(ES_T(nodes)), (name), esi_lend(ES_T(request)), (timeout_ms))
+    ESI_WATCHED(esi_multi_call)(esi_lend(ES_T(nodes)), (name), esi_lend(ES_T(request)), (timeout_ms))
 #endif
 
 ES_END_DECLS

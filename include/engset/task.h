@@ -42,7 +42,8 @@ typedef struct es_task_options {
 } es_task_options;
 
 ES_API es_task esi_task_async(es_term (*function)(es_term), es_term args, bool is_linked);
-ES_API es_term esi_task_each(es_term list, es_term (*function)(es_term), const es_task_options *options);
+ES_API ES_CHECKED es_term esi_task_each(es_term list, es_term (*function)(es_term),
+                                        const es_task_options *options);
 
 #ifndef __cplusplus
 /* Starts a task that runs `function`, es_term (es_term), with a copy of `args`. If the process cannot be
@@ -55,7 +56,7 @@ ES_API es_term esi_task_each(es_term list, es_term (*function)(es_term), const e
 /* Waits for the result, at most `timeout_ms` (ES_INFINITY: no limit), and returns it. The caller owns it
  * until es_drop(). If the task crashed, the caller exits with the task's reason. If the task is late, the
  * caller exits with `timeout`, and a linked task ends with it. Source: Task.await/2. */
-ES_API es_term es_task_await(es_task task, int64_t timeout_ms);
+ES_API ES_CHECKED es_term es_task_await(es_task task, int64_t timeout_ms);
 
 /* As es_task_await(), but returns failures:
  *   ES_OK       `*out` is the result, which the caller owns until es_drop()
@@ -88,7 +89,8 @@ ES_API es_err es_task_shutdown(es_task task, int64_t timeout_ms, es_term *out);
  * EXIT message of a task remains in the mailbox. A task that cannot be started has the result {exit,
  * system_limit}. If `list` is not a list, the caller ends with {badarg, task_each}. In a thread that is not a
  * process the result is es_none(). Source: Task.async_stream/3. */
-#define es_task_each(list, function, options) esi_task_each(esi_lend(ES_T(list)), (function), (options))
+#define es_task_each(list, function, options) \
+    ESI_WATCHED(esi_task_each)(esi_lend(ES_T(list)), (function), (options))
 #endif
 
 /* Checks whether `message`, from a server's info callback or a receive, is the result of `task`. ES_OK and

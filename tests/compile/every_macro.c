@@ -145,7 +145,8 @@ void calls(es_pid pid, es_requests *set, es_response *response, es_term *out)
     es_check_response(*out, request, out);
     es_requests_add(set, request, get);
     es_requests_check(set, *out, true, response);
-    es_multi_call(ES_NIL, get, get, 10);
+    es_drop(es_multi_call(ES_NIL, get, get, 10));
+    es_must(es_mutex_lock(&(es_mutex)ES_MUTEX_INIT));
 }
 
 int others(void)
@@ -329,7 +330,7 @@ void tasks(es_pid *worker, es_term *out)
 {
     es_task_async(echoes, ok);
     es_task_async_nolink(echoes, ok);
-    es_task_each(ES_LIST(1, 2), echoes, ES_TASKS(.timeout_ms = 10));
+    es_drop(es_task_each(ES_LIST(1, 2), echoes, ES_TASKS(.timeout_ms = 10)));
     es_pool_call(put, get, 10, out);
     es_pool_take(put, 10, worker);
     es_pool_give(put, *worker);

@@ -152,7 +152,7 @@ static void interprets(es_pid *self)
         else if (step->action == RECEIVE)
             es_chan_recv(channels[q][p], &value);
         else if (step->action == CALL)
-            es_call(pids[q], p, ES_INFINITY);
+            es_drop(es_call(pids[q], p, ES_INFINITY));
         else if (step->action == REPLY)
             es_reply_to(callers[q], go);
         else if (step->action == SLEEP)

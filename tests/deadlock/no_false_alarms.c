@@ -30,7 +30,7 @@ static void takes_turns(es_pid *self)
         if (i % 2 == me) {
             goes_on = i < 2000 || searches < 2000;
             es_chan_send(to[!me], goes_on);
-            es_call(pids[!me], go, ES_INFINITY);
+            es_drop(es_call(pids[!me], go, ES_INFINITY));
             continue;
         }
         es_chan_recv(to[me], &goes_on);

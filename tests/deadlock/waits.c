@@ -85,7 +85,7 @@ STORY(a_cycle_of_channels_is_found, "")
 static void asks(es_term to)
 {
     es_label("asks");
-    es_call(to, go, ES_INFINITY);
+    es_drop(es_call(to, go, ES_INFINITY));
 }
 
 /* Has a call, and waits for a channel that the caller should serve. */

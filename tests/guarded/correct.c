@@ -62,7 +62,7 @@ static void overflows(void)
 
 static void exits(void)
 {
-    es_call(ES_NO_PID, done, 0); /* the compiler does not know that it never returns */
+    es_drop(es_call(ES_NO_PID, done, 0)); /* the compiler does not know that it never returns */
 }
 
 static void waits(void)

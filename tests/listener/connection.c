@@ -105,7 +105,7 @@ STORY(the_pieces_of_a_write_get_one_header, "")
 {
     const int fd = connected(&headers);
     EXPECT_ECHO(fd, "\2hi");
-    es_call(server, "x", PATIENCE_MS);
+    es_drop(es_call(server, "x", PATIENCE_MS));
     EXPECT_READ(fd, "\3<x>");
     EXPECT_INT(es_try_ask(server, flood, PATIENCE_MS, (int)ES_ERANGE), ES_OK);
     EXPECT_INT(rest_of(fd), 0); /* not even what terminate writes */
@@ -119,7 +119,7 @@ STORY(a_server_may_write_after_the_end_of_its_input, "")
     es_shutdown(fd, SHUT_WR);
     EXPECT_INT(es_read_exactly(fd, text, sizeof text, soon()), sizeof text);
     EXPECT_INT(text[299], '1');
-    es_call(server, "late", PATIENCE_MS);
+    es_drop(es_call(server, "late", PATIENCE_MS));
     EXPECT_READ(fd, "<late>");
     es_close(fd);
     REPEAT_UNTIL(es_try_ask(server, "lost", PATIENCE_MS, ES_ANY) != ES_OK, es_sleep(1));

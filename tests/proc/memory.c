@@ -307,7 +307,7 @@ static void is_there_for_a_while(void)
 static void calls_with_a_wildcard(void)
 {
     tell_end(&end);
-    es_call(es_spawn(is_there_for_a_while), ES_ANY, 1000);
+    es_drop(es_call(es_spawn(is_there_for_a_while), ES_ANY, 1000));
 }
 
 static void ignores(es_term argument)

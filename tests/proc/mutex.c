@@ -50,7 +50,7 @@ enum { COUNTERS = 8 };
 static void counts(void)
 {
     for (long i = 0; i < rounds(100000); i++) {
-        es_mutex_lock(&mutex);
+        es_must(es_mutex_lock(&mutex));
         int64_t before = total;
         if (i % 16 == 0)
             es_yield();
@@ -105,7 +105,7 @@ static void test_threads_that_are_no_process_take_their_turns(void **state)
 static void holds_until_killed(void)
 {
     tell_end(&ends[0]);
-    es_mutex_lock(&mutex);
+    es_must(es_mutex_lock(&mutex));
     atomic_store(&holds, true);
     es_sleep(ES_INFINITY);
 }
@@ -158,13 +158,13 @@ static void test_who_locks_later_is_told_as_well(void **state)
 static void waits_until_killed(void)
 {
     tell_end(&ends[2]);
-    es_mutex_lock(&mutex);
+    es_must(es_mutex_lock(&mutex));
     strcat(story, "never");
 }
 
 static void waiter_dies_first(void)
 {
-    es_mutex_lock(&mutex);
+    es_must(es_mutex_lock(&mutex));
     es_pid waiter = es_spawn(waits_until_killed);
     wait_for_waiters(1);
     es_spawn(locks_and_says);
@@ -214,7 +214,7 @@ static void test_the_next_is_told_of_the_holders_end_if_the_first_waiter_ends_to
 static void misuses(void)
 {
     errors[0] = es_mutex_unlock(&mutex);
-    es_mutex_lock(&mutex);
+    es_must(es_mutex_lock(&mutex));
     errors[1] = es_mutex_lock(&mutex);
     es_mutex_unlock(&mutex);
 }
@@ -235,7 +235,7 @@ static void test_locking_twice_and_unlocking_what_is_not_held_are_errors(void **
 static void locks_nowhere(void)
 {
     tell_end(&ends[0]);
-    es_mutex_lock((es_mutex *)(uintptr_t)64);
+    es_must(es_mutex_lock((es_mutex *)(uintptr_t)64));
 }
 
 static void nowhere_first(void)

@@ -208,7 +208,7 @@ static void agent_main(void)
 
 static void command(int machine, es_atom what)
 {
-    es_call(ES_AT(agent, node_of(machine)), what, PATIENCE_MS);
+    es_drop(es_call(ES_AT(agent, node_of(machine)), what, PATIENCE_MS));
 }
 
 #define ANSWERS(machine, request, pattern) \

@@ -188,7 +188,7 @@ static int reports_of(void (*body)(es_term), es_pid server)
 static __attribute__((AS_WRITTEN)) void forgets_all_answers(es_term to)
 {
     for (int i = 0; i < 2 * ESI_HELD_MANY; i++)
-        es_call(to, ES_TUPLE(add, 1), STORY_PATIENCE_MS);
+        EXPECT(es_is_tuple(es_call(to, ES_TUPLE(add, 1), STORY_PATIENCE_MS)));
 }
 
 static void drops_all_answers(es_term to)
@@ -248,7 +248,7 @@ static __attribute__((AS_WRITTEN)) void awaits_a_task(es_term to)
 {
     (void)to;
     has_many_answers();
-    es_task_await(es_task_async(makes_a_tuple, 1), STORY_PATIENCE_MS);
+    EXPECT(es_is_tuple(es_task_await(es_task_async(makes_a_tuple, 1), STORY_PATIENCE_MS)));
     has_few_answers();
     __asm__ volatile("" ::: "memory"); /* the call does not become a jump */
 }
@@ -266,23 +266,23 @@ REAL_STORY(an_answer_counts_however_it_was_asked_for, 1, "")
 static void calls_a_free_name(es_term unused)
 {
     (void)unused;
-    es_call(nobody, all, STORY_PATIENCE_MS);
+    es_drop(es_call(nobody, all, STORY_PATIENCE_MS));
 }
 
 static void calls_a_server_that_crashes(es_term to)
 {
-    es_call(to, crash, STORY_PATIENCE_MS);
+    es_drop(es_call(to, crash, STORY_PATIENCE_MS));
 }
 
 static void calls_a_server_that_is_silent(es_term to)
 {
-    es_call(to, silent, 5);
+    es_drop(es_call(to, silent, 5));
 }
 
 static void calls_itself(es_term unused)
 {
     (void)unused;
-    es_call(es_self(), all, STORY_PATIENCE_MS);
+    es_drop(es_call(es_self(), all, STORY_PATIENCE_MS));
 }
 
 static es_term is_never_done(es_term unused)
@@ -294,7 +294,7 @@ static es_term is_never_done(es_term unused)
 static void awaits_a_task_in_vain(es_term unused)
 {
     (void)unused;
-    es_task_await(es_task_async(is_never_done, 1), 5);
+    es_drop(es_task_await(es_task_async(is_never_done, 1), 5));
 }
 
 static void fails_otherwise_meanwhile(void *unused)
@@ -343,7 +343,7 @@ static void keep_line(int level, const char *line, size_t length)
 static void calls_no_process(void *unused)
 {
     (void)unused;
-    es_call(nobody, all, STORY_PATIENCE_MS);
+    es_drop(es_call(nobody, all, STORY_PATIENCE_MS));
 }
 
 TEST(the_line_about_the_first_processs_end_names_the_process_that_was_called)

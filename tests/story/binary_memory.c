@@ -79,7 +79,7 @@ static void decode(void)
 
 static void call(void)
 {
-    es_call(server, go, ES_INFINITY);
+    EXPECT(!es_is_none(es_call(server, go, ES_INFINITY)));
 }
 
 static void leave_in_mailbox(void)

@@ -91,13 +91,13 @@ static void calls(es_term argument)
     es_term to, request;
     int64_t time_ms;
     EXPECT(es_match(argument, ES_TUPLE(&to, &request, &time_ms)));
-    es_call(to, request, time_ms);
+    es_drop(es_call(to, request, time_ms));
     EXPECT(!"it came back");
 }
 
 static void calls_itself(void)
 {
-    es_call(es_self(), hello, 5000);
+    es_drop(es_call(es_self(), hello, 5000));
     EXPECT(!"it came back");
 }
 
@@ -117,7 +117,7 @@ STORY(failures_of_a_plain_call_end_the_caller, "GSV-09")
 
 static void calls_without_end(es_term argument)
 {
-    es_call(argument, silent, ES_INFINITY);
+    es_drop(es_call(argument, silent, ES_INFINITY));
     EXPECT(!"it came back");
 }
 
@@ -199,7 +199,7 @@ static void never_answers_but_counts(void)
 
 static void asks_in_vain(es_term server)
 {
-    es_call(server, silent, ES_INFINITY);
+    es_drop(es_call(server, silent, ES_INFINITY));
 }
 
 STORY(a_caller_that_is_killed_in_its_call_leaves_nothing_at_the_server, "")

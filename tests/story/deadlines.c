@@ -95,7 +95,7 @@ static void awaits(es_term time_ms)
 {
     int64_t ms = 0;
     (void)es_match(time_ms, &ms);
-    es_task_await(es_task_async(task_work, ES_TUPLE(slow, LONGER_MS)), ms);
+    es_drop(es_task_await(es_task_async(task_work, ES_TUPLE(slow, LONGER_MS)), ms));
 }
 
 SIMULATED_STORY(awaiting_a_task_waits_as_long_as_was_said, "")

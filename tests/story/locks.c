@@ -65,7 +65,7 @@ SHORT_STORY(a_waiter_that_ends_as_it_gets_the_lock_has_not_touched_the_data)
 static void locks_and_ends(void *unused)
 {
     (void)unused;
-    es_mutex_lock(&locks[0]);
+    es_must(es_mutex_lock(&locks[0]));
 }
 
 CASE(a_thread_gets_the_errors_of_a_lock_as_a_process_does, 1, "")
@@ -84,7 +84,7 @@ static _Atomic(bool) is_held;
 /* Holds the lock until the test's thread waits for it. */
 static void holds_until_one_waits(es_term unlocks)
 {
-    es_mutex_lock(&locks[0]);
+    es_must(es_mutex_lock(&locks[0]));
     is_held = true;
     while (!__atomic_load_n(&locks[0].waiters, __ATOMIC_RELAXED))
         es_sleep(1);

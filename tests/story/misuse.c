@@ -55,7 +55,7 @@ static void tries_a_call(int64_t timeout_ms)
     X(wait_for_an_alias, send_wait, es_send_wait(es_alias(ES_ALIAS_REPLY), ping, 0))         \
     X(wait_with_a_pattern, send_wait, es_send_wait(es_self(), ES_ANY, 0))                    \
     X(negative_wait, send_wait, es_send_wait(es_self(), ping, -2))                           \
-    X(negative_call, call, es_call(a_name, ping, -2))                                        \
+    X(negative_call, call, es_drop(es_call(a_name, ping, -2)))                               \
     X(negative_try, call, tries_a_call(-2))                                                  \
     X(reply_to_a_number, reply_to, es_reply_to(es_lend(ES_T(7)), pong))                      \
     X(timer_with_a_pattern, start_timer, es_send_after(1, es_self(), ES_ANY))                \
@@ -273,6 +273,7 @@ ON_A_NODE(a_wrong_argument_in_another_thread_is_an_error)
     assert_int_equal(es_send_exit(p, ES_ANY), ES_EINVAL);
     assert_int_equal(es_reply_to(es_lend(ES_T(7)), pong), ES_EINVAL);
     assert_true(es_is_none(answer) && !es_is_alive(far));
+    assert_failed(es_last_error(), ES_EINVAL, "is_alive: the process belongs to another node");
 }
 
 ON_A_NODE(no_second_node_runs_beside_one_that_was_started)

@@ -316,7 +316,7 @@ SHORT_STORY(answers_that_the_caller_does_not_get_leave_no_memory)
 {
     es_pid server = es_spawn(echoes);
     int64_t before = own_bytes();
-    es_call(server, ping, ES_INFINITY);
+    EXPECT(es_is(es_call(server, ping, ES_INFINITY), ping));
     es_ask(server, ES_LIST(1), ES_INFINITY, ES_LIST(1));
     EXPECT(es_try_ask(server, ES_LIST(1), ES_INFINITY, ES_LIST(1)) == ES_OK);
     EXPECT(es_try_ask(server, ES_LIST(1), ES_INFINITY, ping) == ES_EPROTO);

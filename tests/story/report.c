@@ -88,7 +88,7 @@ static __attribute__((AS_WRITTEN)) void keep_a_pattern(void)
 
 static __attribute__((AS_WRITTEN)) void call_with_a_pattern(void)
 {
-    es_call(es_spawn(waits), ES_ANY, 1000);
+    es_drop(es_call(es_spawn(waits), ES_ANY, 1000));
     A_CALL;
 }
 
@@ -258,7 +258,7 @@ static __attribute__((AS_WRITTEN)) void gives_up(void)
 
 static __attribute__((AS_WRITTEN)) void calls_no_process(void)
 {
-    es_call(dead_pid(), go, 1000);
+    es_drop(es_call(dead_pid(), go, 1000));
     A_CALL;
 }
 

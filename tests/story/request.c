@@ -350,7 +350,7 @@ ES_ATOM(far_away, "far@nohost");
 
 static void asks_nodes(es_term nodes)
 {
-    es_multi_call(nodes, a_server, 1, 100);
+    es_drop(es_multi_call(nodes, a_server, 1, 100));
 }
 
 SIMULATED_STORY(the_nodes_are_a_list_of_atoms_and_keep_their_order, "")

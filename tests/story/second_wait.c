@@ -157,7 +157,7 @@ SIMULATED_STORY(all_nodes_have_the_time_of_one_call_together, "")
 {
     EXPECT(es_register(silent, es_spawn(waits)) == ES_OK);
     es_term nodes = es_lend(ES_LIST(es_am_nonode_nohost, es_am_nonode_nohost, es_am_nonode_nohost));
-    EXPECT(MS_OF(es_multi_call(nodes, silent, tick, TIMEOUT_MS)) == TIMEOUT_MS);
+    EXPECT(MS_OF(es_drop(es_multi_call(nodes, silent, tick, TIMEOUT_MS))) == TIMEOUT_MS);
 }
 
 static es_term takes_so_long(es_term time_ms)
@@ -170,9 +170,9 @@ static es_term takes_so_long(es_term time_ms)
 
 SIMULATED_STORY(a_task_has_no_more_time_because_another_was_done, "")
 {
-    EXPECT(MS_OF(es_task_each(
+    EXPECT(MS_OF(es_drop(es_task_each(
                ES_LIST(60, 1000), takes_so_long,
-               ES_TASKS(.max_concurrency = 2, .timeout_ms = TIMEOUT_MS, .kills_late = true))) == TIMEOUT_MS);
+               ES_TASKS(.max_concurrency = 2, .timeout_ms = TIMEOUT_MS, .kills_late = true)))) == TIMEOUT_MS);
 }
 
 /* ------------------------------------------------------------ bytes that arrive one by one */

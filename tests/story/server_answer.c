@@ -348,7 +348,7 @@ LOGGED_STORY(a_trace_names_the_kind_of_each_message_and_the_caller)
     EXPECT(es_sys_trace(p, true) == ES_OK && es_sys_log(p, 0) == ES_OK);
     es_cast(p, es_am_ok);
     es_send(p, es_am_ok);
-    es_call(p, es_am_reply, 100);
+    es_drop(es_call(p, es_am_reply, 100));
     snprintf(line, sizeof line, "*DBG* puppet_server got call reply from %s", self);
     EXPECT(is_logged("*DBG* puppet_server got cast ok") && is_logged("*DBG* puppet_server got ok") &&
            is_logged(line));
@@ -371,7 +371,7 @@ SIMULATED_STORY(statistics_count_from_the_time_at_which_they_were_first_switched
     int64_t reductions = -1;
     es_pid p = started();
     for (int i = 0; i < 20; i++)
-        es_call(p, es_am_reply, 100);
+        es_drop(es_call(p, es_am_reply, 100));
     int64_t before = info_at_rest(p).reductions;
     es_term begun = date_now();
     EXPECT(es_sys_statistics(p, true) == ES_OK);

@@ -98,7 +98,7 @@ STORY(an_idle_time_is_over_when_no_message_comes, "GSV-27 GSV-28")
     int64_t count = -1;
     listen_to_it();
     es_pid p = es_start(&sleeper_server, none);
-    es_call(p, 3, 5000);
+    es_drop(es_call(p, 3, 5000));
     EXPECT(heard(es_am_timeout, es_am_timeout));
     EXPECT(es_match(es_call(p, get, 5000), &count) && count == 1);
     es_sys_suspend(p);
@@ -108,7 +108,7 @@ STORY(an_idle_time_is_over_when_no_message_comes, "GSV-27 GSV-28")
     EXPECT(got(ES_TUPLE(first, es_am_ok)));
     EXPECT(got(ES_TUPLE(second, 1))); /* a message waited, so there was no time-out */
     EXPECT(is_quiet());
-    es_call(p, 0, 5000);
+    es_drop(es_call(p, 0, 5000));
     EXPECT(heard(es_am_timeout, es_am_timeout)); /* no message waits, so the time-out comes at once */
 }
 
@@ -117,7 +117,7 @@ SIMULATED_STORY(a_message_before_an_idle_time_is_over_ends_it, "GSV-27")
     int64_t count = -1;
     listen_to_it();
     es_pid p = es_start(&sleeper_server, none);
-    es_call(p, 3, 5000);
+    es_drop(es_call(p, 3, 5000));
     EXPECT(es_match(es_call(p, get, 5000), &count) && count == 0);
     EXPECT(is_quiet());
 }
@@ -143,8 +143,8 @@ SIMULATED_STORY(a_receive_in_init_a_continue_and_an_ended_idle_time_leave_no_mem
     const int64_t plain_bytes = memory_after(es_start(&sleeper_server, none), 0);
     const es_pid p = es_start(&busy_server, none);
     EXPECT_INT(memory_after(p, 0), plain_bytes);
-    es_call(p, 3000, 5000);
-    es_call(p, get, 5000);
+    es_drop(es_call(p, 3000, 5000));
+    es_drop(es_call(p, get, 5000));
     EXPECT_INT(memory_after(p, 0), plain_bytes);
 }
 
@@ -152,7 +152,7 @@ SIMULATED_STORY(what_sys_asks_begins_an_idle_time_anew, "GSV-27")
 {
     listen_to_it();
     es_pid p = es_start(&sleeper_server, none);
-    es_call(p, 30, 5000);
+    es_drop(es_call(p, 30, 5000));
     for (int i = 0; i < 3; i++) {
         es_sleep(20);
         es_term state = es_none();
@@ -163,7 +163,7 @@ SIMULATED_STORY(what_sys_asks_begins_an_idle_time_anew, "GSV-27")
     EXPECT(!is_heard(es_am_timeout, es_am_timeout));
     es_sleep(2);
     EXPECT(is_heard(es_am_timeout, es_am_timeout));
-    es_call(p, 30, 5000);
+    es_drop(es_call(p, 30, 5000));
     es_sys_suspend(p);
     es_sleep(100);
     es_sys_resume(p);
@@ -177,7 +177,7 @@ SIMULATED_STORY(a_heartbeat_leaves_an_idle_time_alone, "")
 {
     listen_to_it();
     es_pid p = es_start(&sleeper_server, none);
-    es_call(p, 30, 5000);
+    es_drop(es_call(p, 30, 5000));
     es_sleep(20);
     es_term answer = es_none();
     EXPECT(esi_try_call_as(es_from_atom(es_am_system), es_lend(ES_T(p)), es_lend(ES_T(heartbeat)), 5000,
@@ -195,7 +195,7 @@ SIMULATED_STORY(an_idle_time_that_is_over_too_late_does_not_end_the_next_one, "G
 {
     listen_to_it();
     es_pid p = es_start(&sleeper_server, none);
-    es_call(p, 30, 5000);
+    es_drop(es_call(p, 30, 5000));
     EXPECT(es_suspend(p) == ES_OK);
     es_send(p, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), first), 30));
     es_sleep(40);
@@ -371,7 +371,7 @@ SIMULATED_STORY(an_idle_time_of_0_is_ended_by_a_message_alone, "GSV-28")
     es_pid p = es_start(&sleeper_server, none);
     expect_timeout_in_spite_of(p, ES_TUPLE(es_am_system, ES_TUPLE(es_self(), second), heartbeat));
     expect_timeout_in_spite_of(p, ES_TUPLE(es_am_system, ES_TUPLE(es_self(), second), es_am_get_state));
-    es_call(p, 30, 5000);
+    es_drop(es_call(p, 30, 5000));
     EXPECT(es_suspend(p) == ES_OK);
     es_send(p, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), first), 0));
     es_sleep(40); /* the time-out of the 30 ms comes behind this message */

@@ -368,7 +368,7 @@ static void keep_line(int level, const char *line, size_t length)
 static void calls_a_free_name(void *unused)
 {
     (void)unused;
-    es_call(a_name, ping, 10);
+    es_drop(es_call(a_name, ping, 10));
 }
 
 CASE(the_log_has_the_failed_call_that_ended_the_first_process, 1, "")

@@ -54,7 +54,7 @@ static void sends_what_was_lent_to_its_caller(void)
 
 static void calls_with_a_returned_literal(void)
 {
-    es_call(es_self(), returned(1), 0);
+    es_drop(es_call(es_self(), returned(1), 0));
 }
 
 static void spawns_with_a_returned_literal(void)

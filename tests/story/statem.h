@@ -299,7 +299,7 @@ static inline void calls(es_term to)
     es_pid pid;
     es_term request;
     if (es_match(to, ES_TUPLE(&pid, &request)))
-        es_call(pid, request, STORY_PATIENCE_MS);
+        es_drop(es_call(pid, request, STORY_PATIENCE_MS));
 }
 
 #endif

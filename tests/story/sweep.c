@@ -277,7 +277,7 @@ static void calls_for_ever(es_term to)
 {
     es_pid pid;
     if (es_match(to, &pid))
-        es_call(pid, ask, ES_INFINITY);
+        es_drop(es_call(pid, ask, ES_INFINITY));
 }
 
 static void is_pinned(void)

@@ -55,12 +55,12 @@ static void awaits(es_term what)
     es_term work;
     int64_t time_ms;
     if (es_match(what, ES_TUPLE(&work, &time_ms)))
-        es_task_await(es_task_async(works, work), time_ms);
+        es_drop(es_task_await(es_task_async(works, work), time_ms));
 }
 
 static void awaits_unlinked(es_term what)
 {
-    es_task_await(es_task_async_nolink(works, what), 5000);
+    es_drop(es_task_await(es_task_async_nolink(works, what), 5000));
 }
 
 STORY(a_process_that_awaits_a_task_that_crashes_ends_with_its_reason, "")
@@ -200,7 +200,7 @@ STORY(a_task_with_a_result_is_gone_when_it_was_ended, "")
 
 static void asks_for_anothers(es_task *task)
 {
-    es_task_await(*task, 5000);
+    es_drop(es_task_await(*task, 5000));
 }
 
 STORY(only_its_starter_may_ask_for_a_tasks_result, "")
@@ -258,7 +258,7 @@ typedef struct {
 static es_answer hasty_event(hasty *self, es_term event)
 {
     (void)self, (void)event;
-    es_task_await(es_task_async_nolink(works, ES_TUPLE(late, 20)), 5);
+    es_drop(es_task_await(es_task_async_nolink(works, ES_TUPLE(late, 20)), 5));
     return es_ok();
 }
 ES_EVENT_HANDLER(hasty_handler, hasty, .event = hasty_event);
@@ -342,7 +342,7 @@ STORY(more_may_run_at_once_than_there_are, "")
 
 static void does_each(es_term list)
 {
-    es_task_each(list, works, NULL);
+    es_drop(es_task_each(list, works, NULL));
 }
 
 STORY(one_of_many_tasks_that_crashes_ends_their_starter_unless_it_traps, "")
@@ -362,7 +362,7 @@ STORY(one_of_many_tasks_that_crashes_ends_their_starter_unless_it_traps, "")
 
 static void does_each_in_time(es_term list)
 {
-    es_task_each(list, works, ES_TASKS(.timeout_ms = 5, .max_concurrency = 3));
+    es_drop(es_task_each(list, works, ES_TASKS(.timeout_ms = 5, .max_concurrency = 3)));
 }
 
 STORY(one_of_many_tasks_that_is_late_is_killed_or_ends_their_starter, "")

@@ -89,8 +89,9 @@ SIMULATED_STORY(as_many_tasks_run_at_once_as_was_said_or_one_a_scheduler, "")
     es_node_info_get(&node);
     for (int most = 0; most <= 4; most++) {
         int at_once = most ? most : node.schedulers;
-        EXPECT(took_ms(es_task_each(ES_LIST(10, 10, 10, 10, 10, 10), sleeps,
-                                    ES_TASKS(.max_concurrency = most))) == (6 + at_once - 1) / at_once * 10);
+        EXPECT(took_ms(es_drop(es_task_each(ES_LIST(10, 10, 10, 10, 10, 10), sleeps,
+                                            ES_TASKS(.max_concurrency = most)))) ==
+               (6 + at_once - 1) / at_once * 10);
     }
 }
 
@@ -104,8 +105,8 @@ SIMULATED_STORY(the_time_of_each_task_counts_from_its_own_start, "")
 
 static void is_late_with_unlinked_tasks(void)
 {
-    es_task_each(ES_LIST(1000, 1000, 1000), sleeps,
-                 ES_TASKS(.max_concurrency = 3, .timeout_ms = 10, .is_unlinked = true));
+    es_drop(es_task_each(ES_LIST(1000, 1000, 1000), sleeps,
+                         ES_TASKS(.max_concurrency = 3, .timeout_ms = 10, .is_unlinked = true)));
 }
 
 SIMULATED_STORY(a_caller_that_exits_with_timeout_leaves_no_task, "")
@@ -124,7 +125,7 @@ SIMULATED_STORY(a_task_that_exits_normally_has_no_result_and_other_messages_stay
 
 static void does_each(es_term list)
 {
-    es_task_each(list, sleeps, NULL);
+    es_drop(es_task_each(list, sleeps, NULL));
 }
 
 SIMULATED_STORY(what_is_no_list_has_no_tasks, "")

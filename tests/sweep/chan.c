@@ -421,12 +421,12 @@ SWEEP(esi_talk_accept, MAY_END)
 
 static void calls_back(es_term caller)
 {
-    es_call(caller, ask, ES_INFINITY);
+    es_drop(es_call(caller, ask, ES_INFINITY));
 }
 
 static void calls_its_caller(void)
 {
-    es_call(es_spawn_link(calls_back, es_self()), ask, ES_INFINITY);
+    es_drop(es_call(es_spawn_link(calls_back, es_self()), ask, ES_INFINITY));
 }
 
 SWEEP(es_deadlock_report, 0)

@@ -53,7 +53,7 @@ static void sleeps(void)
 
 static void calls(void)
 {
-    es_call(silent, question, ES_INFINITY);
+    es_drop(es_call(silent, question, ES_INFINITY));
 }
 
 /* `count`: how many processes of each kind exist at a time. `share`: how many of forty kills strike that

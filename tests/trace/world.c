@@ -37,7 +37,7 @@ static void story(void *unused)
     es_trap_exit(true);
     es_pid pid = es_spawn_opt(ES_WITH(.label = "<b>&\"x\";#\n\033\xff", .link = true), serve);
     es_send(pid, ES_TUPLE(plain, es_bytes("</text><script>", 15)));
-    es_call(pid, question, ES_INFINITY);
+    es_drop(es_call(pid, question, ES_INFINITY));
     (void)!es_send_wait(pid, waited, ES_INFINITY);
     es_give(pid, es_new(point));
     es_send(es_alias(ES_ALIAS_REPLY), aliased);
@@ -50,7 +50,7 @@ static void story(void *unused)
     es_sleep(10);
     pid = es_spawn(vault);
     es_sleep(10);
-    es_call(pid, secret, ES_INFINITY);
+    es_drop(es_call(pid, secret, ES_INFINITY));
     es_sleep(10);
     es_send(pid, secret);
     es_exit(boom);
@@ -82,7 +82,7 @@ static void client(void)
 {
     es_pid pid = es_spawn_link(serve);
     es_give(pid, es_new(point));
-    es_call(pid, question, 1000);
+    es_drop(es_call(pid, question, 1000));
     es_exit(boom); /* its report reads the symbol tables, as a trace does */
 }
 

@@ -9,5 +9,5 @@ static es_term make(int x)
 }
 void f(es_pid to)
 {
-    es_call(to, ES_LIST(point, make(7)), 1000); /* here */
+    es_drop(es_call(to, ES_LIST(point, make(7)), 1000)); /* here */
 }

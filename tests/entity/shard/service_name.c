@@ -87,7 +87,7 @@ REAL_STORY(a_thread_calls_and_sends, 1, "")
 
 static void calls_briefly(void)
 {
-    es_call(SHOP, where, 100);
+    es_drop(es_call(SHOP, where, 100));
 }
 
 SIMULATED_STORY(a_caller_can_tell_not_done_from_unknown, "")
