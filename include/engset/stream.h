@@ -162,8 +162,7 @@ ES_API es_err es_fd_give(int fd, es_pid pid);
 
 /* Waits until `fd`, any descriptor that can be polled, has one of `events`: POLLIN (readable), POLLOUT
  * (writable) or POLLPRI (urgent data, or a change of a file in /sys or /proc). Returns the events that
- * occurred, as poll(2) does, including POLLHUP and POLLERR. Linux reports a change in /proc only once, so one
- * that happens between two waits may be missed.
+ * occurred, as poll(2) does, including POLLHUP and POLLERR.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  `fd` is not open, or es_close() closed it
  *   ES_EINVAL   `events` has another value

@@ -2,6 +2,8 @@
  * edge.c are how a process waits. */
 #include "port/descriptor.h"
 
+#include <linux/magic.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include "base/aged.h"
 #include "base/alloc.h"
@@ -64,14 +66,16 @@ static void mark_ready(struct esi_descriptor *d, uint32_t ready)
     /* The poller repeats an event of a descriptor that stays ready, unless that is edge-triggered. */
     const bool wakes_all =
         (ready & ESI_POLL_STAYS) || atomic_load_explicit(&d->is_watched, memory_order_relaxed);
-    bool has_woken_exclusive = false;
+    bool has_woken_exclusive = false, is_urgent_wanted = false;
     ESI_LIST_EACH(it, &d->waiters)
     {
         struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
         if (w->is_exclusive && has_woken_exclusive && !wakes_all)
             continue;
-        if (w->wanted & ready & ESI_POLL_URGENT)
-            w->was_urgent = true;
+        if (w->wanted & ready & ESI_POLL_URGENT) {
+            w->was_urgent = w->owes_urgent = true;
+            is_urgent_wanted = true;
+        }
         if (!w->is_ready && (w->wanted & ready)) {
             has_woken_exclusive |= w->is_exclusive;
             w->is_ready = w->process ? true : w->ready(w->tag);
@@ -79,6 +83,26 @@ static void mark_ready(struct esi_descriptor *d, uint32_t ready)
                 esi_wake(w->process);
         }
     }
+    if ((ready & ESI_POLL_URGENT) && !is_urgent_wanted)
+        d->has_missed_urgent = true;
+}
+
+/* Other files report the event for as long as it holds, so it may be over by now. */
+bool esi_descriptor_take_urgent(struct esi_descriptor *d)
+{
+    struct statfs system;
+    if (!atomic_exchange(&d->has_missed_urgent, false))
+        return false;
+    return fstatfs(d->fd, &system) == 0 && system.f_type == PROC_SUPER_MAGIC;
+}
+
+void esi_descriptor_repeat_urgent(struct esi_descriptor *d)
+{
+    if (!esi_descriptor_take_urgent(d))
+        return;
+    pthread_mutex_lock(&d->lock);
+    mark_ready(d, ESI_POLL_URGENT);
+    pthread_mutex_unlock(&d->lock);
 }
 
 /* Wakes the process in the slot of that direction. */
@@ -147,6 +171,7 @@ static void descriptor_clear(struct esi_descriptor *d)
     if (d->keeps_spare)
         esi_spare_release();
     d->keeps_spare = false;
+    atomic_store_explicit(&d->has_missed_urgent, false, memory_order_relaxed); /* as in descriptor_become() */
     descriptor_note_unwatched(d);
     close_slots(d);
     esi_stream_free(d);

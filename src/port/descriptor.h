@@ -68,6 +68,7 @@ struct esi_fd_waiter {
     /* The poller has reported the POLLPRI that is wanted. Files in /proc report each change only once, so a
      * later poll(2) may not find it. */
     bool was_urgent;
+    bool owes_urgent; /* that event has not been passed on yet */
 };
 
 struct esi_descriptor {
@@ -83,6 +84,8 @@ struct esi_descriptor {
     bool keeps_spare;              /* pause.h; guarded */
     _Atomic(bool) is_listed_as_closed; /* then `next_closed` is in use: descriptor.c */
     uint8_t interest;                  /* at least the events that the list still needs; guarded */
+    /* The poller has reported a POLLPRI that no process has got, as after a timeout. Set under the lock. */
+    _Atomic(bool) has_missed_urgent;
     /* The fields below are used only for streams and listeners. */
     _Atomic(bool) is_watched; /* the poller watches it, edge-triggered; written under the lock */
     /* The poller has reported a condition that it does not report again. So a read may be short although
@@ -132,6 +135,13 @@ ES_CHECKED es_err esi_descriptor_watch_once(struct esi_descriptor *d);
 
 /* The same after a waiter for `wanted` was added. Does not read the list. */
 ES_CHECKED es_err esi_descriptor_watch_also(struct esi_descriptor *d, uint32_t wanted);
+
+/* Returns whether the poller has consumed a POLLPRI of the file that no process has got, and forgets it. */
+bool esi_descriptor_take_urgent(struct esi_descriptor *d);
+
+/* Gives such an event to the processes in the list that want it. A new waiter for POLLPRI calls it, since the
+ * event may have come after its poll(2). */
+void esi_descriptor_repeat_urgent(struct esi_descriptor *d);
 
 /* Does `self` own `d`? False for NULL. Also for a descriptor that the program has made, until es_active(). */
 bool esi_descriptor_is_of(struct esi_descriptor *d, struct esi_process *self);

@@ -91,6 +91,7 @@ static int request_check(struct fd_request *request)
     pthread_mutex_lock(&d->lock);
     if (watch->was_urgent)
         events |= POLLPRI;
+    watch->owes_urgent = false;
     if (watch->is_closed)
         events = POLLNVAL;
     if (events == 0) {
@@ -157,6 +158,8 @@ static es_err request_begin(struct esi_process *self, struct esi_descriptor *d, 
     const es_err error = esi_fd_waiter_enter(&request->watch, generation);
     if (error != ES_OK)
         request_end(self, request);
+    else if (events & POLLPRI)
+        esi_descriptor_repeat_urgent(d);
     return error;
 }
 

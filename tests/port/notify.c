@@ -398,14 +398,19 @@ REAL_STORY(urgent_data_are_reported_and_other_data_are_not, 1, "")
     urgent_expect_in_three_ways(pair[0]);
 }
 
+static void poller_report_urgent(int fd)
+{
+    esi_enter();
+    esi_descriptor_hooks.ready((void *)(intptr_t)fd, ESI_POLL_URGENT | ESI_POLL_STAYS);
+    esi_leave();
+}
+
 /* As for a file in /proc, whose change only the poller sees. A real one needs privileges. */
 STORY(an_urgent_event_that_the_poller_has_consumed_is_reported, "")
 {
     pair_open();
     urgent_await_in_three_ways(pair[0]);
-    esi_enter();
-    esi_descriptor_hooks.ready((void *)(intptr_t)pair[0], ESI_POLL_URGENT | ESI_POLL_STAYS);
-    esi_leave();
+    poller_report_urgent(pair[0]);
     urgent_expect_in_three_ways(pair[0]);
 }
 
@@ -416,14 +421,75 @@ REAL_STORY(an_urgent_event_does_not_change_the_error_for_a_closed_descriptor, 1,
     const es_pid waiter = es_spawn(waits_for_urgent, ES_TUPLE(es_self(), fd, false));
     until_it_waits(waiter);
     EXPECT_INT(es_suspend(waiter), ES_OK);
-    esi_enter();
-    esi_descriptor_hooks.ready((void *)(intptr_t)fd, ESI_POLL_URGENT | ESI_POLL_STAYS);
-    esi_leave();
+    poller_report_urgent(fd);
     close(fd);
     EXPECT_INT(es_resume(waiter), ES_OK);
     int result = 0;
     EXPECT(got(ES_TUPLE(false, &result)));
     EXPECT_INT(result, ES_ECLOSED);
+}
+
+static void change_after_timeout(int fd)
+{
+    EXPECT_INT(es_wait_fd(fd, POLLPRI, in_ms(1)), ES_ETIMEOUT);
+    poller_report_urgent(fd);
+}
+
+/* Unlike /proc/self/mounts, this file does not change while other tests run. */
+static int proc_file_open(void)
+{
+    const int fd = open("/proc/sys/kernel/domainname", O_RDONLY | O_CLOEXEC);
+    EXPECT_INT(es_own_fd(fd), ES_OK);
+    return fd;
+}
+
+REAL_STORY(a_change_in_proc_after_a_timeout_is_reported_once_by_the_next_wait, 1, "")
+{
+    const int fd = proc_file_open();
+    change_after_timeout(fd);
+    EXPECT_INT(es_wait_fd(fd, POLLPRI, 0), POLLPRI);
+    change_after_timeout(fd);
+    struct pollfd entry = {.fd = fd, .events = POLLPRI};
+    EXPECT_INT(es_wait_fds(&entry, 1, 0), 1);
+    EXPECT_INT(entry.revents, POLLPRI);
+    change_after_timeout(fd);
+    request(fd, POLLPRI, TAG);
+    EXPECT(got_ready(fd, POLLPRI, TAG));
+    urgent_await_in_three_ways(fd);
+    poller_report_urgent(fd);
+    urgent_expect_in_three_ways(fd);
+    EXPECT_INT(es_wait_fd(fd, POLLPRI, in_ms(1)), ES_ETIMEOUT);
+    es_close(fd);
+}
+
+REAL_STORY(a_change_in_proc_outlasts_a_waiter_that_is_killed_before_it_runs, 1, "")
+{
+    const int fd = proc_file_open();
+    const es_pid waiter = es_spawn(waits_for_urgent, ES_TUPLE(es_self(), fd, false));
+    until_it_waits(waiter);
+    EXPECT_INT(es_suspend(waiter), ES_OK);
+    poller_report_urgent(fd);
+    const es_ref monitor = es_monitor(waiter);
+    es_send_exit(waiter, es_am_kill);
+    EXPECT(got_down(monitor, waiter, es_am_killed));
+    EXPECT_INT(es_wait_fd(fd, POLLPRI, 0), POLLPRI);
+    es_close(fd);
+}
+
+REAL_STORY(a_missed_event_is_not_reported_for_a_socket_or_for_a_later_file, 1, "")
+{
+    connect_pair(pair);
+    change_after_timeout(pair[0]);
+    EXPECT_INT(es_wait_fd(pair[0], POLLPRI, in_ms(1)), ES_ETIMEOUT);
+    const int first = proc_file_open();
+    const int fd = fcntl(first, F_DUPFD_CLOEXEC, HIGH_FD);
+    EXPECT_INT(es_own_fd(fd), ES_OK);
+    change_after_timeout(fd);
+    es_close(fd);
+    EXPECT_INT(fcntl(first, F_DUPFD_CLOEXEC, HIGH_FD), fd);
+    EXPECT_INT(es_wait_fd(fd, POLLPRI, in_ms(1)), ES_ETIMEOUT);
+    close(fd);
+    es_close(first);
 }
 
 /* Each wait asks the poller again, so an event that wakes a process in vain would repeat without end. */
