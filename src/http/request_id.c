@@ -61,7 +61,9 @@ static void id_generate(char out[static TRACE_LENGTH + 1])
 static bool given_is_valid(es_bin id)
 {
     static const bool is_allowed[UINT8_MAX + 1] = {
-        ['0' ... '9'] = true, ['A' ... 'Z'] = true, ['a' ... 'z'] = true, ['-'] = true, ['_'] = true};
+        ['0' ... '9'] = true, ['A' ... 'Z'] = true, ['a' ... 'z'] = true, ['-'] = true,
+        ['_'] = true,         ['.'] = true,         [':'] = true,         ['/'] = true,
+        ['+'] = true,         ['='] = true,         ['@'] = true};
     if (id.size < GIVEN_LENGTH_MIN || id.size > GIVEN_LENGTH_MAX)
         return false;
     for (size_t i = 0; i < id.size; i++)

@@ -8,6 +8,7 @@
 #define PARENT      "b7ad6b7169203331"
 #define TRACEPARENT "traceparent: 00-" TRACE "-" PARENT "-01\r\n"
 #define TWENTY      "aAzZ09-_aAzZ09-_aAzZ"
+#define HAPROXY     "7F000001:8296_7F000001:1F40_4F7B0A69_0003:790A"
 #define SIXTY_FOUR  TWENTY TWENTY TWENTY "0123"
 
 ES_ATOMS(http_reply);
@@ -127,6 +128,8 @@ STORY(the_id_of_a_proxy_comes_first_and_then_the_trace_id, "")
 {
     site_start(&site);
     expect_id("X-Request-Id: " TWENTY "\r\n", TWENTY);
+    expect_id("X-Request-Id: " HAPROXY "\r\n", HAPROXY);
+    expect_id("X-Request-Id: ./+=@" TWENTY "\r\n", "./+=@" TWENTY);
     expect_id("x-request-id: \t" SIXTY_FOUR " \r\n", SIXTY_FOUR);
     expect_id(TRACEPARENT "X-Request-Id: " TWENTY "\r\n", TWENTY);
     expect_id("X-Request-Id: short\r\n" TRACEPARENT, TRACE);
@@ -142,7 +145,7 @@ STORY(an_invalid_id_is_replaced, "")
     expect_new_id("X-Request-Id: 1234567890123456789\r\n");
     expect_new_id("X-Request-Id: " SIXTY_FOUR "5\r\n");
     expect_new_id("X-Request-Id: " TWENTY "\r\nX-Request-Id: " TWENTY "\r\n");
-    for (const char *wrong = " \t\"%,./:=@[`{\xe9"; *wrong; wrong++) {
+    for (const char *wrong = " \t\"%,;<>[`{\xe9"; *wrong; wrong++) {
         char header[100];
         snprintf(header, sizeof header, "X-Request-Id: a%c" TWENTY "\r\n", *wrong);
         expect_new_id(header);
