@@ -8,7 +8,7 @@
 /* The keys do not fit in 16 bits. */
 enum { FIRST_ID = 100001, ROWS = 10000, QUERIES = 20, TIMEOUT_MS = 30000, STRIDE = 7919 };
 
-ES_SQL(database, .address = "world.db", .setting = "database", .prepares_statements = true);
+ES_SQL(database, .address = "world.db", .setting = "database");
 
 static int64_t id_draw(void)
 {

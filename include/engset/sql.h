@@ -57,10 +57,8 @@ typedef struct es_sql_spec {
     int64_t migration_ms;    /* the time limit of all migrations that are pending; 0: 600,000 */
     const es_sql_migration *migrations;
     int64_t migration_count;
-    bool no_statement_cache; /* no statement is kept prepared, whatever the next field says */
-    /* PostgreSQL keeps frequent statements and their plans, as SQLite does by default. See "Prepared
-     * statements" in docs/reference/sql.md. */
-    bool prepares_statements;
+    bool no_statement_cache; /* nothing is prepared: see "Prepared statements" in docs/reference/sql.md */
+    bool esi_unused;
     ESI_RESERVED(126);
 } es_sql_spec;
 
@@ -77,7 +75,7 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
 #ifndef __cplusplus
 /* Runs one statement, the string that follows `rows`. At most 31 further arguments are bound to $1, $2 and so
  * on. Writes a list to `*rows` (may be NULL), which the caller owns until es_drop(). Each row is a map from
- * the names of the columns to their values:
+ * the names of the columns to their values, so the names must differ unless `rows` is NULL:
  *
  *     for (es_term row, rest = rows; es_get_cons(rest, &row, &rest);)
  *         if (es_match(row, ES_MAP("name", &name, "price", ES_SQL_DECIMAL(&price))))    // es_bin name, price
@@ -86,6 +84,10 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  * only "ROLLBACK" succeeds, also to a savepoint; "COMMIT" then rolls back and fails. "BEGIN" inside a
  * transaction fails, and so does "COMMIT" outside one. A process that exits in a transaction rolls it back,
  * with an error in the log unless its last statement has failed.
+ *
+ * The state of a session, such as a setting, an advisory lock or a temporary table, lasts at most until the
+ * end of its transaction. A statement that only sets such state is rejected outside a transaction, and behind
+ * a pooler. SET LOCAL and the other local forms work everywhere: "Session state" in docs/reference/sql.md.
  *
  * `timeout_ms` (ES_INFINITY: no limit) includes the wait for a connection. No statement runs twice.
  *   ES_ERANGE    a value is invalid, or does not fit its column

@@ -12,7 +12,7 @@ static _Atomic(uint64_t) generation;
 int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_ns)
 {
     const size_t length = strnlen(sql, STATEMENT_BYTES_MAX);
-    if (cache->is_off || length == STATEMENT_BYTES_MAX)
+    if (length == STATEMENT_BYTES_MAX)
         return ESI_SQL_NO_SLOT;
     const uint64_t hash = esi_fnv(sql, length);
     struct esi_sql_cache_slot *expired = NULL;

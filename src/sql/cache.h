@@ -1,5 +1,6 @@
-/* sql/cache.h - assigns a connection's frequent statements to a bounded number of slots. The driver keeps what it has
- * prepared for each slot. A slot expires after ten seconds, and no statement displaces another before that. */
+/* sql/cache.h - assigns a connection's frequent statements to a bounded number of slots. The driver keeps
+ * what it knows or has prepared for each slot. A slot expires after ten seconds, and no statement displaces
+ * another before that. */
 #ifndef SQL_CACHE_H
 #define SQL_CACHE_H
 
@@ -12,7 +13,6 @@ enum { ESI_SQL_CACHE_SLOTS = 256, ESI_SQL_NO_SLOT = -1 };
 
 /* All zero at first. */
 struct esi_sql_cache {
-    bool is_off; /* no statement gets a slot */
     struct esi_sql_cache_slot {
         char *sql; /* of malloc() */
         uint64_t hash;

@@ -1,9 +1,8 @@
 /* connection.c - chooses the driver, gives a connection to its process, and follows its state. */
 #include "sql/connection.h"
 
-#include <stdatomic.h>
+#include <assert.h>
 #include "base/database_address.h"
-#include "base/fnv.h"
 
 const struct esi_sql_driver *esi_sql_driver_of(const char *address)
 {
@@ -29,7 +28,6 @@ es_err esi_sql_open(const char *address, struct esi_sql_options options, int64_t
     if (connection) {
         connection->driver = driver;
         connection->options = options;
-        connection->cache.is_off = !options.has_cache;
     }
     if (!connection || es_own(connection, connection_free) != ES_OK) {
         free(connection);
@@ -89,23 +87,9 @@ static void statement_end(struct esi_sql_connection *connection)
                                           : ESI_SQL_IDLE);
 }
 
-/* At most once for each statement, and for a bounded number of them. */
-static void statement_warn_of_same_names(const char *sql)
-{
-    enum { WARNINGS_MAX = 1024, FLUSH_MS = 100 };
-    static _Atomic(bool) has_warned[WARNINGS_MAX];
-    if (atomic_exchange(&has_warned[esi_fnv(sql, strlen(sql)) % WARNINGS_MAX], true))
-        return;
-    es_log(ES_LOG_WARNING,
-           "sql: two columns have the same name, so a row has only the last. Rename one with AS in: %.300s",
-           sql);
-    (void)es_log_flush(FLUSH_MS); /* the warning should precede what the wrong row causes */
-}
-
 es_err esi_sql_execute(struct esi_sql_connection *connection, const char *sql, es_term parameters,
                        int64_t deadline_ns, struct esi_sql_rows *rows, es_term *list)
 {
-    es_term first, rest;
     es_err error = statement_begin(connection);
     if (error == ES_OK)
         error = parameters_check(parameters);
@@ -116,10 +100,10 @@ es_err esi_sql_execute(struct esi_sql_connection *connection, const char *sql, e
         connection->status.changed_rows = 0;
         return error;
     }
-    *list = esi_sql_rows_finish(rows);
-    if (es_get_cons(*list, &first, &rest) && es_map_size(first) < rows->column_count)
-        statement_warn_of_same_names(sql);
-    return ES_OK;
+    error = esi_sql_rows_finish(rows, list);
+    if (error != ES_OK) /* the driver has checked the names before the schema changed */
+        esi_sql_cache_next_generation();
+    return error;
 }
 
 static es_err script_run(struct esi_sql_connection *connection, esi_sql_script_runner *runner,
@@ -140,6 +124,17 @@ es_err esi_sql_run_script(struct esi_sql_connection *connection, const char *sql
 es_err esi_sql_run_migration(struct esi_sql_connection *connection, const char *sql, int64_t deadline_ns)
 {
     return script_run(connection, connection->driver->run_migration, sql, deadline_ns);
+}
+
+bool esi_sql_reset(struct esi_sql_connection *connection, int64_t deadline_ns)
+{
+    assert(connection->state == ESI_SQL_IDLE);
+    if (!connection->driver->reset || es_now_ns() >= deadline_ns)
+        return false;
+    esi_sql_set_state(connection, ESI_SQL_RUNNING);
+    connection->needs_reset = connection->driver->reset(connection, deadline_ns) != ES_OK;
+    statement_end(connection);
+    return !connection->needs_reset;
 }
 
 bool esi_sql_is_lost(struct esi_sql_connection *connection)

@@ -21,6 +21,9 @@ ES_CHECKED es_err esi_sql_run_script(struct esi_sql_connection *connection, cons
 ES_CHECKED es_err esi_sql_run_migration(struct esi_sql_connection *connection, const char *sql,
                                         int64_t deadline_ns);
 
+/* Removes what callers have left in the session of an idle connection. False: it must be closed instead. */
+bool esi_sql_reset(struct esi_sql_connection *connection, int64_t deadline_ns);
+
 /* Returns whether it is of no further use. */
 bool esi_sql_is_lost(struct esi_sql_connection *connection);
 

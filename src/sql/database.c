@@ -263,18 +263,6 @@ static void database_log_file(const char *name, const char *path)
     es_free(directory);
 }
 
-static void database_choose_cache(database *self, const char *name, const es_sql_spec *spec, bool is_sqlite)
-{
-    if (spec->no_statement_cache)
-        return;
-    self->has_cache = is_sqlite || spec->prepares_statements;
-    if (!self->has_cache && strstr(self->location.address, "plan_cache_mode"))
-        es_log(ES_LOG_WARNING,
-               "sql: the URI of %s sets plan_cache_mode, but PostgreSQL plans each of its queries: set "
-               ".prepares_statements in ES_SQL()",
-               name);
-}
-
 static es_err database_start(database *self, const es_behaviour *behaviour)
 {
     const es_sql_spec *spec = behaviour->calls;
@@ -294,7 +282,7 @@ static es_err database_start(database *self, const es_behaviour *behaviour)
     const bool is_sqlite = esi_sql_driver_of(self->location.address) == &esi_sql_sqlite;
     if (is_sqlite)
         database_log_file(behaviour->name, self->location.address);
-    database_choose_cache(self, behaviour->name, spec, is_sqlite);
+    self->has_cache = !spec->no_statement_cache;
     error = spec_list_migrations(spec, self->location.address, &self->migrations);
     if (error == ES_OK)
         error = database_migrate(self);

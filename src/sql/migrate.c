@@ -66,20 +66,30 @@ static void session_script(struct session *s, const char *sql)
 }
 
 /* The caller owns the rows. They are [] after an error. */
-static es_term session_query(struct session *s, const char *sql, es_literal parameters)
+static es_term session_query(struct session *s, const char *sql)
 {
     struct esi_sql_rows rows = {0};
     es_term list = es_nil();
     if (s->error == ES_OK)
-        s->error = esi_sql_execute(s->connection, sql, es_lend(parameters), s->deadline_ns, &rows, &list);
+        s->error = esi_sql_execute(s->connection, sql, es_nil(), s->deadline_ns, &rows, &list);
     list = es_keep(list);
     esi_sql_rows_fini(&rows);
     return list;
 }
 
+/* Ignores the rows. */
+static void session_execute(struct session *s, const char *sql, es_literal parameters)
+{
+    struct esi_sql_rows rows = {.is_ignored = true};
+    es_term list;
+    if (s->error == ES_OK)
+        s->error = esi_sql_execute(s->connection, sql, es_lend(parameters), s->deadline_ns, &rows, &list);
+    esi_sql_rows_fini(&rows);
+}
+
 static bool session_finds(struct session *s, const char *sql)
 {
-    const es_term rows = session_query(s, sql, ES_NIL);
+    const es_term rows = session_query(s, sql);
     const bool has_row = !es_is_nil(rows);
     es_drop(rows);
     return has_row;
@@ -114,9 +124,9 @@ static void session_read_tables(struct session *s, const struct esi_sql_driver *
     es_drop(s->starts);
     s->applied = s->starts = es_none();
     if (session_finds(s, driver->find_table))
-        s->applied = session_query(s, ON_PRIMARY "SELECT * FROM engset_migrations ORDER BY 1", ES_NIL);
+        s->applied = session_query(s, ON_PRIMARY "SELECT * FROM engset_migrations ORDER BY 1");
     if (session_finds(s, driver->find_starts))
-        s->starts = session_query(s, ON_PRIMARY "SELECT * FROM engset_migration_starts ORDER BY 1", ES_NIL);
+        s->starts = session_query(s, ON_PRIMARY "SELECT * FROM engset_migration_starts ORDER BY 1");
     for (es_term row, rest = s->applied; es_get_cons(rest, &row, &rest);) {
         if (!es_match(row, ES_MAP("format", FORMAT)))
             s->error = es_fail(
@@ -145,16 +155,16 @@ static void session_record_start(struct session *s, const struct migration *m)
 {
     if (es_is_none(s->starts))
         session_script(s, sql_create_starts);
-    es_drop(session_query(s,
-                          "INSERT INTO engset_migration_starts (number, format, checksum) VALUES ($1, $2, $3)"
-                          " ON CONFLICT (number) DO UPDATE SET checksum = $3",
-                          ES_LIST(m->number, FORMAT, m->checksum)));
+    session_execute(s,
+                    "INSERT INTO engset_migration_starts (number, format, checksum) VALUES ($1, $2, $3)"
+                    " ON CONFLICT (number) DO UPDATE SET checksum = $3",
+                    ES_LIST(m->number, FORMAT, m->checksum));
 }
 
 static void session_record_applied(struct session *s, const struct migration *m)
 {
-    es_drop(session_query(s, "INSERT INTO engset_migrations (number, format) VALUES ($1, $2)",
-                          ES_LIST(m->number, FORMAT)));
+    session_execute(s, "INSERT INTO engset_migrations (number, format) VALUES ($1, $2)",
+                    ES_LIST(m->number, FORMAT));
 }
 
 /* Takes rows from `*starts` up to that of the migration, and returns its checksum or `undefined`. */
@@ -216,8 +226,7 @@ static void session_apply_in_transaction(struct session *s, const struct migrati
     session_record_applied(s, m);
     if (s->error == ES_OK)
         s->error = esi_sql_run_migration(s->connection, m->sql, s->deadline_ns);
-    const es_term violations =
-        driver->find_violation ? session_query(s, driver->find_violation, ES_NIL) : es_nil();
+    const es_term violations = driver->find_violation ? session_query(s, driver->find_violation) : es_nil();
     if (es_match(violations, ES_LIST(ES_MAP("table", &table))))
         s->error = es_fail(
             ES_EEXIST,
@@ -242,7 +251,7 @@ static void session_apply_alone(struct session *s, const struct migration *m)
     session_record_start(s, m);
     if (s->error == ES_OK)
         s->error = esi_sql_lift_time_limit(s->connection, s->deadline_ns);
-    es_drop(session_query(s, m->sql, ES_NIL));
+    session_execute(s, m->sql, ES_NIL);
     if (s->error == ES_OK && s->connection->state != ESI_SQL_IDLE)
         s->error = es_fail(ES_EINVAL, "it has .no_transaction, and must not begin one");
     if (s->error != ES_OK)

@@ -7,6 +7,7 @@
 #include "sql/pool.h"
 
 #include <assert.h>
+#include "base/transaction_observer.h"
 
 /* A worker keeps its deadline by itself, unless it hangs in a call of the kernel. */
 enum { GRACE_MS = 1000 };
@@ -124,9 +125,9 @@ static es_err loan_call(struct loan *loan, const char *sql, es_term parameters, 
     es_term reply = es_none(), result, holder;
     es_bin detail, status;
     int code;
-    es_err error =
-        es_try_call(server, ES_TUPLE(query, sql, parameters, deadline_ns, es_self(), esi_sql_may_write(sql)),
-                    esi_sql_ms_until(deadline_ns) + GRACE_MS, &reply);
+    es_err error = es_try_call(
+        server, ES_TUPLE(query, sql, parameters, deadline_ns, es_self(), esi_sql_may_write(sql), (bool)!rows),
+        esi_sql_ms_until(deadline_ns) + GRACE_MS, &reply);
     if (error != ES_OK) {
         error = loan_on_no_reply(loan, error);
     } else if (es_match(reply, ES_TUPLE(&code, &result, &holder, &status))) {
@@ -145,6 +146,25 @@ static es_err loan_call(struct loan *loan, const char *sql, es_term parameters, 
     return error;
 }
 
+/* ---- an HTTP handler's transactions ---- */
+
+static void loans_roll_back(void)
+{
+    for (struct loan *head = loans_get(); head->next;) {
+        loan_roll_back(head->next);
+        loan_free(head->next);
+    }
+}
+
+static void observer_notify(enum esi_transaction_event event)
+{
+    struct esi_transaction_observer *observer = esi_transaction_observer_get();
+    if (!observer)
+        return;
+    observer->roll_back = loans_roll_back;
+    observer->notify(observer, event);
+}
+
 /* ---- a statement ---- */
 
 static es_err query_alone(es_atom pool, const char *sql, es_term parameters, int64_t deadline_ns,
@@ -160,10 +180,12 @@ static es_err query_alone(es_atom pool, const char *sql, es_term parameters, int
     }
     struct loan loan = {.pool = pool};
     const es_err error = loan_call(&loan, sql, parameters, deadline_ns, rows);
-    if (error == ES_OK && !es_pid_is_none(loan.worker))
+    if (error == ES_OK && !es_pid_is_none(loan.worker)) {
         loan_keep(&loan);
-    else
+        observer_notify(ESI_TRANSACTION_BEGAN);
+    } else {
         loan_roll_back(&loan);
+    }
     return error;
 }
 
@@ -183,11 +205,13 @@ static es_err query_in_transaction(struct loan *loan, const char *sql, es_term p
         error = loan_call(loan, sql, parameters, deadline_ns, rows);
     else if (rows)
         *rows = es_nil();
+    const bool is_lost = error != ES_OK || (verb == ESI_SQL_ROLLBACK && loan->has_failed);
     loan->has_failed = error != ES_OK;
     const bool has_ended = error == ES_OK ? es_pid_is_none(loan->worker) : verb == ESI_SQL_COMMIT;
     if (has_ended || verb == ESI_SQL_ROLLBACK) {
         loan_roll_back(loan); /* SQLite's transaction stays after a COMMIT that has failed */
         loan_free(loan);
+        observer_notify(is_lost ? ESI_TRANSACTION_FAILED : ESI_TRANSACTION_ENDED);
     }
     return error;
 }

@@ -16,11 +16,11 @@ struct esi_sql_column {
 
 /* ---- columns ---- */
 
-/* As the keys of a map are ordered. Of two equal names the later column comes first. */
+/* As the keys of a map are ordered. */
 static int column_compare(const void *left, const void *right)
 {
     const struct esi_sql_column *a = left, *b = right;
-    return strcmp(a->name, b->name) ?: (a->index < b->index) - (a->index > b->index);
+    return strcmp(a->name, b->name);
 }
 
 void esi_sql_rows_set_columns(struct esi_sql_rows *rows, int count, esi_sql_column_namer *name_of,
@@ -49,21 +49,30 @@ static void column_make_key(struct esi_sql_column *column)
         column->kept = es_keep(name);
 }
 
-/* Moves the columns that a row has as its keys to the front, in their order. Returns their number. */
-static size_t rows_make_keys(struct esi_sql_rows *rows)
+/* Fails if two of them have the same name. */
+static es_err rows_sort_columns(struct esi_sql_rows *rows)
 {
     struct esi_sql_column *columns = rows->columns;
-    size_t count = 0;
     if (rows->column_count > 1)
         qsort(columns, rows->column_count, sizeof *columns, column_compare);
-    for (size_t i = 0; i < rows->column_count; i++) {
-        if (count > 0 && strcmp(columns[i].name, columns[count - 1].name) == 0)
-            continue;
-        columns[count] = columns[i];
-        column_make_key(&columns[count]);
-        count++;
+    for (size_t i = 1; i < rows->column_count; i++) {
+        if (strcmp(columns[i].name, columns[i - 1].name) == 0)
+            return es_fail(ES_EINVAL,
+                           "a row needs distinct names: use AS to rename one of the two columns \"%s\"",
+                           columns[i].name);
     }
-    return count;
+    return ES_OK;
+}
+
+es_err esi_sql_check_names(int count, esi_sql_column_namer *name_of, void *source)
+{
+    struct esi_sql_rows rows = {0};
+    if (count < 2)
+        return ES_OK;
+    esi_sql_rows_set_columns(&rows, count, name_of, source);
+    const es_err error = rows_sort_columns(&rows);
+    esi_sql_rows_fini(&rows);
+    return error;
 }
 
 /* ---- values ---- */
@@ -125,13 +134,13 @@ static void rows_resolve(struct esi_sql_rows *rows)
     assert(es_is_nil(rest));
 }
 
-es_term esi_sql_rows_finish(struct esi_sql_rows *rows)
+static es_term rows_make_list(struct esi_sql_rows *rows)
 {
-    if (rows->value_count == 0)
-        return es_nil();
     rows_resolve(rows);
+    for (size_t i = 0; i < rows->column_count; i++)
+        column_make_key(&rows->columns[i]);
     const size_t width = rows->column_count ? rows->column_count : 1, row_count = rows->value_count / width;
-    const size_t key_count = rows_make_keys(rows), row_words = CONS_WORDS + 1 + 2 * key_count;
+    const size_t key_count = rows->column_count, row_words = CONS_WORDS + 1 + 2 * key_count;
     assert(rows->value_count % width == 0);
     rows->words = es_alloc(row_count * row_words * sizeof *rows->words);
     for (size_t row = 0; row < row_count; row++) {
@@ -146,6 +155,18 @@ es_term esi_sql_rows_finish(struct esi_sql_rows *rows)
         }
     }
     return (es_term){esi_word_of_cons(rows->words)};
+}
+
+es_err esi_sql_rows_finish(struct esi_sql_rows *rows, es_term *out)
+{
+    if (rows->is_ignored || rows->value_count == 0) {
+        *out = es_nil();
+        return ES_OK;
+    }
+    const es_err error = rows_sort_columns(rows);
+    if (error == ES_OK)
+        *out = rows_make_list(rows);
+    return error;
 }
 
 void esi_sql_rows_fini(struct esi_sql_rows *rows)

@@ -6,6 +6,7 @@
 
 /* All zero at first. */
 struct esi_sql_rows {
+    bool is_ignored; /* the user may set it: no caller reads the rows, so their columns need no names */
     size_t column_count, value_count, capacity;
     struct esi_sql_column *columns; /* one block has them and their names */
     es_term *values;                /* row after row; none stands for the next term of `builder` */
@@ -16,6 +17,9 @@ struct esi_sql_rows {
 
 /* Returns a column's name, which is lent until the next call. */
 typedef const char *esi_sql_column_namer(void *source, int column);
+
+/* Fails with ES_EINVAL if two columns have the same name. */
+ES_CHECKED es_err esi_sql_check_names(int count, esi_sql_column_namer *name_of, void *source);
 
 /* Set the columns first, and then add the values. For a row without columns, add any one integer. */
 void esi_sql_rows_set_columns(struct esi_sql_rows *rows, int count, esi_sql_column_namer *name_of,
@@ -29,8 +33,9 @@ void esi_sql_rows_reserve(struct esi_sql_rows *rows, size_t count);
 /* Returns a builder, to which the caller adds one value. */
 es_builder *esi_sql_rows_add_other(struct esi_sql_rows *rows);
 
-/* Returns the list, which is lent until esi_sql_rows_fini(). Of two columns with one name the last stays. */
-es_term esi_sql_rows_finish(struct esi_sql_rows *rows);
+/* Writes the list, which is lent until esi_sql_rows_fini(), and empty if `is_ignored`. Fails as
+ * esi_sql_check_names(). */
+ES_CHECKED es_err esi_sql_rows_finish(struct esi_sql_rows *rows, es_term *out);
 
 void esi_sql_rows_fini(struct esi_sql_rows *rows);
 

@@ -25,20 +25,13 @@ bool esi_sql_is_over(const char *rest)
     return *esi_sql_skip_blanks(rest + (*rest == ';')) == '\0';
 }
 
-static bool character_is_of_word(char next)
-{
-    const int letter = next | ('a' - 'A');
-    return (letter >= 'a' && letter <= 'z') || (next >= '0' && next <= '9') || next == '_' || next == '$' ||
-           next & 0x80;
-}
-
 bool esi_sql_skip_word(const char **sql, const char *word)
 {
     const char *at = esi_sql_skip_blanks(*sql);
     for (; *word; word++, at++)
         if (*at != *word && (*word < 'A' || *at != *word - 'A' + 'a'))
             return false;
-    if (character_is_of_word(*at))
+    if (esi_sql_is_of_word(*at))
         return false;
     *sql = at;
     return true;
@@ -66,7 +59,7 @@ enum esi_sql_verb esi_sql_verb_of(const char *sql)
 static bool text_has_word(const char *sql, const char *word)
 {
     for (const char *at = sql; (at = strcasestr(at, word)); at++) {
-        if ((at == sql || !character_is_of_word(at[-1])) && !character_is_of_word(at[strlen(word)]))
+        if ((at == sql || !esi_sql_is_of_word(at[-1])) && !esi_sql_is_of_word(at[strlen(word)]))
             return true;
     }
     return false;

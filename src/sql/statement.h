@@ -18,6 +18,14 @@ enum esi_sql_verb esi_sql_verb_of(const char *sql);
 /* Guesses whether it needs SQLite's write lock. */
 bool esi_sql_may_write(const char *sql);
 
+/* Returns whether a keyword or a name without quotes may contain this byte. */
+static inline bool esi_sql_is_of_word(char next)
+{
+    const int letter = next | ('a' - 'A');
+    return (letter >= 'a' && letter <= 'z') || (next >= '0' && next <= '9') || next == '_' || next == '$' ||
+           next & 0x80;
+}
+
 /* Skips white space and comments. */
 const char *esi_sql_skip_blanks(const char *sql);
 

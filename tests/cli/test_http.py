@@ -167,7 +167,7 @@ class Service(test_new.Installed):
         for end, status in ('refuse', 403), ('crash', 500), ("INSERT INTO items (name, price) VALUES ('tea', 1)", 409), ('SELECT 1', 500):
             self.sql(status, 'BEGIN', COUNT, end)
         self.sql(403, 'BEGIN', COUNT, 'refuse', 'COMMIT')
-        self.wait_until(self.log, lambda log: '/test/sql has responded with 200 before its COMMIT' in log)
+        self.wait_until(self.log, lambda log: '{missing_commit,' in log)
         self.set_limit(SHORT_MS)
         self.sql(503, 'BEGIN', COUNT, 'hang')
         self.set_limit(LONG_MS)

@@ -1,10 +1,13 @@
-/* sql_fuzz.c - reads bytes as the text of a column of each type: JSON, a decimal, a time, a number. The result is a
- * valid parameter, and its JSON is valid and spells the same value. It also reads them as the messages of a server.
+/* sql_fuzz.c - reads bytes as the text of a column of each type: JSON, a decimal, a time, a number. The
+ * result is a valid parameter, and its JSON is valid and spells the same value. It also reads them as the
+ * messages of a server, and as SQL.
  *
  * The readers need a process, so the fuzzer's thread drives a node. */
 #include <signal.h>
 #include "sql/postgres/meter.h"
+#include "sql/effects.h"
 #include "sql/json.h"
+#include "sql/lexer.h"
 #include "sql/value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -89,12 +92,42 @@ static void meter_check(es_bin bytes)
     require(whole.bytes == bytewise.bytes);
 }
 
+/* Each token lies in the text, after the one before. */
+static void lexer_check(es_bin text, enum esi_sql_dialect dialect)
+{
+    const char *last_end = text.size > 0 ? (const char *)text.data : "";
+    struct esi_sql_lexer lexer = esi_sql_lexer_of(last_end, text.size, dialect);
+    for (; lexer.token.kind != ESI_SQL_TOKEN_END; esi_sql_lexer_advance(&lexer)) {
+        require(lexer.token.text >= last_end);
+        require(lexer.token.text + lexer.token.length <= lexer.rest);
+        require(lexer.rest > last_end);
+        last_end = lexer.rest;
+    }
+    require(lexer.rest == lexer.end);
+}
+
+/* A comment before a statement changes nothing. */
+static void effects_check(es_bin text)
+{
+    static const char *const parameters[] = {"true", NULL};
+    es_bin bytes;
+    require(es_get_bin(es_keep(ES_BINARY("/* SET */", text)), &bytes));
+    const char *sql = esi_sql_string(text), *commented = esi_sql_string(bytes);
+    require(esi_pq_effects_of(sql, parameters, 2).leaves_state ==
+            esi_pq_effects_of(commented, parameters, 2).leaves_state);
+    require(esi_sqlite_effects_of(sql).leaves_state == esi_sqlite_effects_of(commented).leaves_state);
+    require(esi_pq_script_rolls_back(sql) == esi_pq_script_rolls_back(commented));
+}
+
 static void input_check(void)
 {
     static const enum esi_sql_type types[] = {ESI_SQL_INTEGER, ESI_SQL_FLOAT, ESI_SQL_TEXT,
                                               ESI_SQL_DECIMAL, ESI_SQL_TIME,  ESI_SQL_JSON};
     json_check(input);
     meter_check(input);
+    lexer_check(input, ESI_SQL_OF_POSTGRES);
+    lexer_check(input, ESI_SQL_OF_SQLITE);
+    effects_check(input);
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         column_check(types[i], input);
     is_done = true;

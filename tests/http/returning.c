@@ -104,18 +104,32 @@ static int64_t responds_and_exits(es_http *request)
     es_exit(es_am_shutdown);
 }
 
-static int64_t responds_and_crashes(es_http *request)
-{
-    es_http_respond(request, 201, NULL, "");
-    es_exit(es_am_badarg);
-}
-
-SIMULATED_STORY(a_response_is_sent_even_if_the_code_after_it_exits, "")
+SIMULATED_STORY(an_error_is_sent_even_if_the_code_after_it_exits, "")
 {
     site_start(&web);
     EXPECT_INT(hear_status(ask_for(responds_and_exits, GET("/?cleanup")), SECOND), 409);
     EXPECT(got(ES_TUPLE(cleaned, 409)));
-    EXPECT_INT(hear_status(ask_for(responds_and_crashes, GET("/?cleanup")), SECOND), 201);
+}
+
+static int64_t responds_and_crashes(es_http *request)
+{
+    const int status = (int)strtol(es_http_query(request, "status"), NULL, 10);
+    es_http_set_cookie(request, "session", "a", 1);
+    es_http_respond(request, status, NULL, "");
+    es_exit(es_am_badarg);
+}
+
+SIMULATED_STORY(a_crash_after_a_response_turns_only_a_success_into_500, "")
+{
+    site_start(&web);
+    const int fd = ask_for(responds_and_crashes, GET("/?cleanup&status=201"));
+    const char *text = hear(fd, SECOND);
+    EXPECT(strstr(text, " 500 "));
+    EXPECT(!strstr(text, "session"));
+    say(fd, GET("/?cleanup&status=399"));
+    EXPECT_INT(hear_status(fd, SECOND), 500);
+    say(fd, GET("/?cleanup&status=400"));
+    EXPECT_INT(hear_status(fd, SECOND), 400);
     EXPECT(is_quiet());
 }
 

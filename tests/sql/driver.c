@@ -1,17 +1,18 @@
 /* driver.c - runs the commands of test_sql.py, one term a line, and prints "WHO\tERROR\tTERM\tJSON" for each.
  *
- *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, NoCache, Prepares, [{Number, Sql}]}
+ *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, NoCache, [{Number, Sql}]}
  *     {prepare, ...}     with the same elements: what an upgrade to that description does
  *     {kill, Name}
  *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {count, Timeout, Sql},
- *                        {ping, Timeout}, exit, is_open, status, begin_and_give or delay_pool
+ *                        {ignore, Timeout, Sql}, {ping, Timeout}, exit, is_open, status, begin_and_give
+ *                        or delay_pool
  *
  * After an error the detail stands in place of the term. In SQLite the function end_worker() ends its process. */
 #include <engset.h>
 #include <engset/sql.h>
 #include <sqlite3.h>
 
-ES_ATOMS(status, ping, prepare, begin_and_give, delay_pool);
+ES_ATOMS(status, ignore, ping, prepare, begin_and_give, delay_pool);
 ES_ATOM(count_rows, "count");
 ES_ATOM(pool, "database/pool");
 
@@ -101,6 +102,8 @@ static void session_run(es_atom who, es_term command)
         const es_term length = es_lend(error == ES_OK ? es_list_length(rows) : 0);
         report(who, error, error == ES_OK ? length : es_none(), "[]");
         es_drop(rows);
+    } else if (es_match(command, ES_TUPLE(ignore, &timeout_ms, &sql))) {
+        report(who, es_sql_run(&database, timeout_ms, text_of(sql), es_nil(), NULL), es_none(), "[]");
     } else if (es_match(command, ES_TUPLE(&timeout_ms, &sql, &parameters))) {
         const es_err error = es_sql_run(&database, timeout_ms, text_of(sql), parameters, &rows);
         report(who, error, rows, error == ES_OK ? es_sql_to_json(rows) : "");
@@ -140,9 +143,9 @@ static void database_run(es_term command)
     es_atom verb;
     es_term address, list, why = es_none();
     es_pid pid;
-    if (!es_match(command, ES_TUPLE(&verb, &address, &spec.size, &spec.queue_limit, &spec.transaction_idle_ms,
-                                    &spec.result_bytes_max, &spec.migration_ms, &spec.no_statement_cache,
-                                    &spec.prepares_statements, &list)))
+    if (!es_match(command,
+                  ES_TUPLE(&verb, &address, &spec.size, &spec.queue_limit, &spec.transaction_idle_ms,
+                           &spec.result_bytes_max, &spec.migration_ms, &spec.no_statement_cache, &list)))
         es_exit(es_am_badarg);
     es_sql_migration *migrations = es_alloc((size_t)es_list_length(list) * sizeof *migrations);
     spec.address = text_of(address);

@@ -25,9 +25,18 @@ static void nap(sqlite3_context *context, int count, sqlite3_value **values)
     sqlite3_result_int(context, 0);
 }
 
+/* stop_checkpoints() lets the log grow without the pool's own checkpointer. */
+static void checkpoints_stop(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    (void)count, (void)values;
+    sqlite3_result_int(context, sqlite3_wal_autocheckpoint(sqlite3_context_db_handle(context), 0));
+}
+
 static int connection_extend(sqlite3 *connection, char **error, const sqlite3_api_routines *routines)
 {
     (void)error, (void)routines;
+    sqlite3_create_function(connection, "stop_checkpoints", 0, SQLITE_UTF8, NULL, checkpoints_stop, NULL,
+                            NULL);
     return sqlite3_create_function(connection, "nap", 1, SQLITE_UTF8, NULL, nap, NULL, NULL);
 }
 
@@ -135,7 +144,7 @@ SHORT_STORY(futile_holds_become_rare_and_begin_at_the_same_times_in_all_pools)
     int64_t last_ms = 0, gap_ms = 0;
     es_start(&single, 0);
     es_start(&reader, 0);
-    query_ms(ES_INFINITY, "PRAGMA wal_autocheckpoint = 0");
+    query_ms(ES_INFINITY, "SELECT stop_checkpoints()");
     query_ms(ES_INFINITY, "INSERT INTO t VALUES (zeroblob(17000000))");
     EXPECT_INT(es_sql_query(&reader, ES_INFINITY, NULL, "BEGIN DEFERRED"), ES_OK);
     EXPECT_INT(es_sql_query(&reader, ES_INFINITY, NULL, "SELECT count(*) FROM t"), ES_OK);

@@ -30,7 +30,7 @@ static void handler_main(es_term parent)
 {
     static const char route;
     es_bin sql;
-    esi_handler_begin(es_self().id, &route);
+    esi_handler_begin(es_self().id, &route, NULL);
     for (;;) {
         es_receive {
             es_case(&sql)
@@ -109,14 +109,14 @@ SIMULATED_STORY(a_handler_keeps_it_while_it_is_on_time_or_has_no_late_max, "")
 static void waits_for_write_lock(void)
 {
     static const char route;
-    esi_handler_begin(es_self().id, &route);
+    esi_handler_begin(es_self().id, &route, NULL);
     EXPECT_INT(es_sql_run(&larger, 100 * WAIT_MS, "INSERT INTO t VALUES (1)", es_nil(), NULL), ES_OK);
 }
 
 static void holds_write_lock(void)
 {
     static const char route;
-    esi_handler_begin(es_self().id, &route);
+    esi_handler_begin(es_self().id, &route, NULL);
     EXPECT_INT(es_sql_run(&larger, WAIT_MS, "BEGIN IMMEDIATE", es_nil(), NULL), ES_OK);
     waits();
 }

@@ -32,10 +32,26 @@ static void play_in_new_directory(void (*body)(void))
 }
 #define SQL_STORY(name) STORY_WITH(name, 1, "", play_in_new_directory)
 
+/* stop_checkpoints() lets the log grow without the pool's own checkpointer. */
+static void checkpoints_stop(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    (void)count, (void)values;
+    sqlite3_result_int(context, sqlite3_wal_autocheckpoint(sqlite3_context_db_handle(context), 0));
+}
+
+static int connection_extend(sqlite3 *connection, char **error, const sqlite3_api_routines *routines)
+{
+    (void)routines;
+    sqlite3_create_function(connection, "stop_checkpoints", 0, SQLITE_UTF8, NULL, checkpoints_stop, NULL,
+                            NULL);
+    return sqlite3_exec(connection, "PRAGMA synchronous = OFF", NULL, NULL, error);
+}
+
 static void start(const es_behaviour *database)
 {
+    sqlite3_auto_extension((void (*)(void))connection_extend);
     es_start(database, 0);
-    QUERY(database, "PRAGMA synchronous = OFF");
+    QUERY(database, "SELECT 1");
 }
 
 static int64_t size_bytes(const char *path)
@@ -180,14 +196,12 @@ SQL_STORY(a_pool_has_one_checkpointer_which_is_replaced_after_a_kill_and_stops_w
     reader_end(reader);
 }
 
-SQL_STORY(a_program_that_sets_wal_autocheckpoint_gets_no_other_checkpoint)
+SQL_STORY(a_pragma_of_an_automatic_extension_applies_to_a_connection_of_the_pool)
 {
-    es_pid checkpointer;
+    es_term rows = es_nil();
     start(&shop);
-    QUERY(&shop, "PRAGMA wal_autocheckpoint = 0");
-    write_mb(LONG_MB);
-    EXPECT_INT(checkpointers_find(&checkpointer), 0);
-    EXPECT_COMPARE(size_bytes("shop.db"), <, LIMIT_BYTES);
+    EXPECT_INT(es_sql_query(&shop, ES_INFINITY, &rows, "PRAGMA synchronous"), ES_OK);
+    EXPECT_TEXT(es_sql_to_json(rows), "[{\"synchronous\":0}]");
 }
 
 /* ---- the test is the pool of a checkpointer ---- */
@@ -200,7 +214,7 @@ static es_err log_forward_warning(const es_log_event *event, void *story)
 static void start_without_checkpoints(void)
 {
     start(&shop);
-    QUERY(&shop, "PRAGMA wal_autocheckpoint = 0");
+    QUERY(&shop, "SELECT stop_checkpoints()");
 }
 
 static es_ref checkpointer_start(void)

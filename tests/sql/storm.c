@@ -9,8 +9,8 @@
 enum { LANES = 6, PATIENT_MS = 100000, SHORT_MS = 20 };
 
 static char address[1024];
-ES_SQL(database, .address = address, .size = 4, .prepares_statements = true,
-       .transaction_idle_ms = PATIENT_MS, ES_MIGRATIONS({1, .sql = "CREATE TABLE storm (n BIGINT)"}));
+ES_SQL(database, .address = address, .size = 4, .transaction_idle_ms = PATIENT_MS,
+       ES_MIGRATIONS({1, .sql = "CREATE TABLE storm (n BIGINT)"}));
 
 static _Atomic(int64_t) serial, kills, timeouts, successes;
 static int64_t goal;

@@ -1,4 +1,4 @@
-"""test_cache.py DRIVER UNTAPPED - what PostgreSQL prepares by default and with .prepares_statements, and what a schema change then does.
+"""test_cache.py DRIVER UNTAPPED - what PostgreSQL prepares by default, and what a schema change then does.
 
 The differential test runs 20 seeds, and 1,000 with ES_ROUNDS_DIVISOR=1. ES_TEST_SEED runs one."""
 import itertools
@@ -23,6 +23,7 @@ if 'ES_TEST_SEED' in os.environ:
 WARM_UP, STEPS = 6, 30
 PLANS = "SELECT sum(custom_plans)::int AS custom, sum(generic_plans)::int AS generic FROM pg_prepared_statements"
 OFTEN = range(8)  # enough uses for a statement to be prepared
+NUMBERS = itertools.count(2)  # of migrations
 LOOK_UP = 'SELECT price FROM items WHERE id = $1'
 
 # Each type has values that fit it, as terms. The first one is also stored.
@@ -121,7 +122,6 @@ class Story:
         """Yields scripts as strings, and queries as lists."""
         yield ('DROP TABLE IF EXISTS old CASCADE; DROP TABLE IF EXISTS t;'
                f'CREATE UNLOGGED TABLE t (id serial PRIMARY KEY, a {self.kind}); INSERT INTO t (a) SELECT {stored_value(self.kind)} FROM generate_series(1, 3)')
-        yield ['DEALLOCATE ALL']
         for step in range(STEPS):
             if step >= WARM_UP and self.random.random() < 0.15:
                 yield f'BEGIN {self.draw_change()}; EXCEPTION WHEN OTHERS THEN NULL; END'
@@ -168,18 +168,12 @@ class Case(unittest.TestCase):
         self.assertEqual(answer.error, 'ES_OK', answer.term)
 
 
-class Default(Case):
-    def test_nothing_is_prepared_without_the_field_or_with_no_statement_cache(self):
-        for options in {}, {'prepares': True, 'no_cache': True}:
-            node = self.start(size=1, **options)
-            self.assertEqual(self.plans_after(node, 20, LOOK_UP, 1), {'custom': None, 'generic': None}, options)
+class Unprepared(Case):
+    def start(self, *arguments, **options):
+        return super().start(*arguments, no_cache=True, **options)
 
-    def test_plan_cache_mode_in_the_uri_gets_a_warning_without_the_field(self):
-        with_mode = self.address + '&options=-cplan_cache_mode%3Dauto'
-        for address, options, count in (with_mode, {}, 1), (with_mode, {'prepares': True}, 0), (with_mode, {'no_cache': True}, 0), (self.address, {}, 0):
-            node = self.start([], address, **options)
-            node.close()
-            self.assertEqual(node.child.log().count('set .prepares_statements'), count, options)
+    def test_nothing_is_prepared_with_no_statement_cache(self):
+        self.assertEqual(self.plans_after(self.start(size=1), 20, LOOK_UP, 1), {'custom': None, 'generic': None})
 
     def test_a_locked_partition_delays_no_query_of_another(self):
         node = self.start([(1, 'CREATE TABLE t (n int) PARTITION BY LIST (n); CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1);'
@@ -189,19 +183,12 @@ class Default(Case):
         for _ in range(20):
             self.assertEqual(node.rows('SELECT n FROM t WHERE n = $1', 2), [])
 
-    def test_null_does_not_keep_the_old_type_of_a_column(self):
-        node, update = self.start([(1, 'CREATE TABLE t AS SELECT 1::float8 AS a')], size=1), 'UPDATE t SET a = COALESCE($1, a)'
-        self.plans_after(node, 7, update, 'null')
-        self.script('ALTER TABLE t ALTER a TYPE numeric; UPDATE t SET a = 1234567890.123456789')
-        node.rows(update, 'null')
-        self.assertEqual(self.server.ask('SELECT a FROM t'), '1234567890.123456789')
-
 
 class Prepared(Case):
     """A connection may forget its statements between any two steps, since that depends on the time."""
 
     def start(self, *arguments, size=1, **options):
-        return super().start(*arguments, size=size, prepares=True, **options)
+        return super().start(*arguments, size=size, **options)
 
     def test_the_server_keeps_the_plan_for_any_parameter_also_in_a_transaction(self):
         self.script('CREATE TABLE t (id bigint PRIMARY KEY, name text UNIQUE); INSERT INTO t SELECT n, n FROM generate_series(1, 999) n; ANALYZE t')
@@ -218,6 +205,91 @@ class Prepared(Case):
                     return counts
                 soon(plans, holds=lambda counts: counts['custom'] == 5 and counts['generic'] >= 11)
 
+    def test_null_does_not_keep_the_old_type_of_a_column(self):
+        node, update = self.start([(1, 'CREATE TABLE t AS SELECT 1::float8 AS a')]), 'UPDATE t SET a = COALESCE($1, a)'
+        self.plans_after(node, 7, update, 'null')
+        self.script('ALTER TABLE t ALTER a TYPE numeric; UPDATE t SET a = 1234567890.123456789')
+        node.rows(update, 'null')
+        self.assertEqual(self.server.ask('SELECT a FROM t'), '1234567890.123456789')
+
+    def test_a_literal_that_names_a_moment_is_never_frozen(self):
+        node = self.start([])
+        for literal in "'now'", "' NOW '", '$$now$$', "lower('[now,)'::tstzrange)", "('{now}'::timestamptz[])[1]":
+            times = {node.rows(f'SELECT {literal}::timestamptz AS t')[0]['t'] for _ in range(2 * len(OFTEN))}
+            self.assertEqual(len(times), 2 * len(OFTEN), literal)
+        for literal in "'today'", "'10:00 tomorrow'", "'yesterday 10:00'":
+            self.plans_after(node, len(OFTEN), f'SELECT {literal}::timestamptz')
+        self.assertEqual(self.prepared(node), [])
+        self.warm(node, "SELECT now(), 'known' AS today -- now")
+
+    def test_no_value_is_changed_by_the_type_that_its_column_has_had(self):
+        node, insert = self.start([]), 'INSERT INTO t VALUES ($1)'
+        uuid, digits = 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', '0.12345678901234567891'
+        for before, first, after, term, stored in (
+                ('integer', 1, 'text', binary('007'), '007'), ('integer', 1, 'bigint', 2**40, str(2**40)),
+                ('smallint', 1, 'integer', -2**20, str(-2**20)), ('smallint', 1, 'integer', 2**20, str(2**20)), ('bigint', 1, 'numeric', 2.5, '2.5'),
+                ('numeric', 1, 'text', binary('007'), '007'), ('real', 0.5, 'float8', 0.1, '0.1'),
+                ('float8', 0.5, 'numeric', f'{{decimal,{binary(digits)}}}', digits), ('boolean', 'true', 'text', binary('y'), 'y'),
+                ('uuid', binary(uuid), 'text', binary(uuid.upper()), uuid.upper()), ('jsonb', '{json,<<"1">>}', 'text', binary('[1,2]'), '[1,2]'),
+                ('date', binary('2026-03-01'), 'timestamp', binary('2026-03-01 10:00'), '2026-03-01 10:00:00'),
+                ('date', binary('2026-03-01'), 'text', binary('2026/03/01'), '2026/03/01'), ('date', binary('2026-03-01'), 'text', binary('Mar-1-2026'), 'Mar-1-2026'),
+                ('timestamptz', '{time,0}', 'text', binary('2026-03-01'), '2026-03-01'), ('bytea', binary('a'), 'text', binary('a'), 'a'),
+                ('interval', binary('1 h'), 'text', binary('1 h'), '1 h')):
+            with self.subTest(before=before, after=after):
+                node.rows('ROLLBACK')
+                self.migrate(node, next(NUMBERS), f'DROP TABLE IF EXISTS t; CREATE TABLE t (a {before})')
+                self.warm(node, insert, first)
+                self.script(f'TRUNCATE t; ALTER TABLE t ALTER a TYPE {after} USING NULL')
+                for query in ['BEGIN'], [insert, term], ['COMMIT']:
+                    node.rows(*query)
+                self.assertEqual(self.server.ask('SELECT a FROM t'), stored)
+
+    def test_nor_is_a_value_of_a_read(self):
+        node, select = self.start([(1, "CREATE TABLE t AS SELECT '2026-03-01'::date AS a")]), 'SELECT FROM t WHERE a = $1'
+        self.warm(node, select, binary('2026-03-01'))
+        self.script('ALTER TABLE t ALTER a TYPE timestamp')
+        self.assertEqual(node.rows(select, binary('2026-03-01 10:00')), [])
+
+    def test_the_usual_value_of_each_type_runs_prepared(self):
+        node = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")])
+        writes = [('smallint', 2**15 - 1), ('integer', binary('-42')), ('bigint', 2**63 - 1), ('numeric', 1), ('numeric', '{decimal,<<"1.5">>}'), ('float8', 0.5),
+                  ('text', binary('007')), ('text', 7), ('varchar(9)', binary('a')), ('boolean', 'true'), ('bytea', '{blob,<<"a">>}'), ('mood', 'null'),
+                  ('json', '{json,<<"1">>}'), ('jsonb', '{json,<<"1">>}'), ('timestamp', '{time,0}'), ('timestamptz', '{time,0}'),
+                  ('date', binary('2026-03-19')), ('uuid', binary('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380f11'))]
+        reads = [('mood', binary('a')), ('boolean', 1), ('uuid', binary('A' * 32)), ('jsonb', binary('1')), ('bytea', binary('a'))]
+        for sql, cases in ('INSERT INTO t VALUES ($1)', writes), ('SELECT FROM t WHERE a = $1', reads):
+            for kind, term in cases:
+                def plans():
+                    self.migrate(node, next(NUMBERS), f'DROP TABLE IF EXISTS t; CREATE TABLE t (a {kind})')
+                    return kind, self.plans_after(node, len(OFTEN), sql, term)
+                soon(plans, holds=lambda result: result[1]['custom'] == len(OFTEN) - 4)
+
+    def test_a_change_of_the_schema_by_the_pool_itself_fails_no_transaction(self):
+        node = self.start(size=2)
+        for kind, before, after in ('bigint', [], []), ('smallint', ['BEGIN'], ['COMMIT']):
+            self.warm_two(node, LOOK_UP, 1)
+            for sql in *before, f'ALTER TABLE items ALTER price TYPE {kind}':
+                node.rows(sql)
+            for _ in before:
+                self.assertEqual(node.rows(LOOK_UP, 1), [{'price': 0}])
+            for sql in after:
+                node.rows(sql)
+            for sql in 'BEGIN', 'SELECT 1':
+                for who in 'ab':
+                    node.rows(sql, who=who)
+            for who in 'ab':
+                self.assertEqual(node.rows(LOOK_UP, 1, who=who), [{'price': 0}])
+                node.rows('COMMIT', who=who)
+
+    def test_a_table_that_a_transaction_creates_hides_that_of_a_prepared_statement(self):
+        node = self.start()
+        for sql in 'BEGIN', 'CREATE TEMP TABLE other (n int) ON COMMIT DROP', 'COMMIT':
+            node.rows(sql)
+        self.warm(node, LOOK_UP, 1)
+        for sql in 'BEGIN', 'CREATE TEMP TABLE items ON COMMIT DROP AS SELECT 1 AS id, 7 AS price':
+            node.rows(sql)
+        self.assertEqual(node.rows(LOOK_UP, 1), [{'price': 7}])
+
     def test_the_plan_cache_mode_of_the_user_applies(self):
         node = self.start(address=self.address + '&options=-cplan_cache_mode%3Dforce_custom_plan')
         soon(lambda: self.plans_after(node, 20, LOOK_UP, 1), holds=lambda counts: counts['generic'] == 0 and counts['custom'] >= 16)
@@ -226,13 +298,26 @@ class Prepared(Case):
         node = self.start()
         for sql, value, change, rows in (
                 ('SELECT * FROM items WHERE id = $1', 1, 'ADD note text', [{'id': 1, 'price': 0, 'note': None}]),
-                ('SELECT id FROM items WHERE price = $1', 2**40, 'ALTER price TYPE bigint', []),
-                ('SELECT id FROM items WHERE price <> $1', 7, 'ALTER price TYPE text', [{'id': 1}])):
+                ('SELECT price FROM items WHERE price = $1', 0, 'ALTER price TYPE bigint', [{'price': 0}]),
+                ('SELECT id FROM items WHERE price <> $1', binary('7'), 'ALTER price TYPE text', [{'id': 1}])):
             self.warm(node, sql, 1)
             self.script(f'ALTER TABLE items {change}')
             self.assertEqual(node.rows(sql, value), rows)
             self.assertEqual(node.command('status').json.count('"sqlstate":""'), 1)
             self.assertEqual(self.prepared(node), [])
+
+    def test_so_it_does_if_its_parameter_has_become_valid(self):
+        node, sql = self.start([(1, "CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t AS SELECT 'a'::mood AS m")]), 'SELECT FROM t WHERE m <> $1'
+        self.warm(node, sql, binary('a'))
+        self.script('ALTER TABLE t ALTER m TYPE text')
+        self.assertEqual(node.rows(sql, binary('b')), [{}])
+        self.assertEqual(self.prepared(node), [])
+
+    def test_a_number_for_a_column_that_has_become_text_is_rejected(self):
+        node, sql = self.start(), 'SELECT id FROM items WHERE price < $1'
+        self.warm(node, sql, 1)
+        self.script('ALTER TABLE items ALTER price TYPE text')
+        soon(lambda: '$1::text' in node.ask(sql, 1).term)
 
     def test_so_it_does_if_the_server_adds_the_parameters_to_errors(self):
         node, sql = self.start(address=self.address + '&options=-clog_parameter_max_length_on_error%3D64'), 'SELECT * FROM items WHERE id = $1'
@@ -316,9 +401,10 @@ class Prepared(Case):
         node = self.start()
 
         def is_prepared():
-            for step in ['BEGIN'], ['SET LOCAL ROLE shop'], ['COMMIT'], ['BEGIN'], ['SET LOCAL app.tenant = 1'], ["SELECT 'role'"]:
+            for step in (['BEGIN'], ['SET LOCAL ROLE shop'], ['COMMIT'], ['BEGIN'], ['SET LOCAL app.tenant = 1'], ['SET LOCAL lock_timeout = 0'],
+                         ['SET CONSTRAINTS ALL DEFERRED'], ["SELECT set_config('lock_timeout', '0', true)"], ["SELECT 'role'"]):
                 node.rows(*step)
-            node.rows('SELECT set_config($1, $2, true), $3::text, $4::bytea', binary('app.tenant'), 1, 'null', '{blob,<<"role">>}')
+            node.rows('SELECT set_config($1, $2::text, true), $3::text, $4::bytea', binary('app.tenant'), 1, 'null', '{blob,<<"role">>}')
             for _ in OFTEN:
                 node.rows(LOOK_UP, 1)
             statements = self.prepared(node)
@@ -461,7 +547,7 @@ class Prepared(Case):
 
 
 class Differential(Case):
-    def run_story(self, steps, node, change):
+    def run_story(self, steps, node, change, comment=str):
         """Returns the answer and the status of each query, and the number of plans that prepared statements have now."""
         seen = []
         for is_script, group in itertools.groupby(steps, lambda step: isinstance(step, str)):
@@ -469,19 +555,18 @@ class Differential(Case):
             if is_script:
                 change(f'DO $$BEGIN {"; ".join(group)}; END$$')
                 continue
-            node.send('\n'.join(f'{{a,{{{LIMIT_MS},<<"{sql}">>,[{",".join(map(str, values))}]}}}}\n{{a,status}}' for sql, *values in group))
+            node.send('\n'.join(f'{{a,{{{LIMIT_MS},<<"{sql}{comment()}">>,[{",".join(map(str, values))}]}}}}\n{{a,status}}' for sql, *values in group))
             seen += [(query, node.receive('a'), node.receive('a').json) for query in group]
         return seen, node.rows(f'({PLANS})')[0]['custom'] or 0
 
     def test_seeded_statements_have_the_same_effects_in_each_mode(self):
-        """Another client changes the schema, except with .prepares_statements: there a migration does, and no plan is generic."""
-        def start(name, settings='', **options):
+        """The reference is a pool that has never seen a text before. The schema is changed by a migration, or through the pool. No plan is generic."""
+        def start(name, **options):
             self.script(f'CREATE SCHEMA IF NOT EXISTS {name}')
-            address = f'{self.address}&options=-csearch_path%3D{name}{settings}'
+            address = f'{self.address}&options=-csearch_path%3D{name}%20-cplan_cache_mode%3Dforce_custom_plan'
             return self.start([], address, size=1, prefix=['env', 'ES_SCHEDULERS=1'], **options)
-        prepared, numbers = start('prepared', '%20-cplan_cache_mode%3Dforce_custom_plan', prepares=True), itertools.count(1)
-        sides = [(start('plain', no_cache=True), start('plain').rows), (start('usual'), start('usual').rows),
-                 (prepared, lambda sql: self.migrate(prepared, next(numbers), sql))]
+        fresh, own, prepared, numbers = start('fresh', no_cache=True), start('own'), start('prepared'), itertools.count(1)
+        sides = [(fresh, start('fresh').rows, lambda: f' -- {next(numbers)}'), (own, own.rows), (prepared, lambda sql: self.migrate(prepared, next(numbers), sql))]
         prepared_seeds = errors = queries = 0
         for seed in SEEDS:
             steps = list(Story(seed).steps())

@@ -100,7 +100,8 @@ class Connections(unittest.TestCase):
 
     def test_after_a_read_only_error_each_connection_asks_its_server_again(self):
         node = self.start([], self.address, size=3)
-        for sql in 'BEGIN', 'SET default_transaction_read_only = on', 'COMMIT':  # as if a pooler's server had changed its role
+        self.script("CREATE PROCEDURE demote() LANGUAGE sql AS 'SET default_transaction_read_only = on'")
+        for sql in 'BEGIN', 'CALL demote()', 'COMMIT':  # as if a pooler's server had changed its role
             for who in 'abc':
                 node.rows(sql, who=who)
         node.fails('ES_EBUSY', 'CREATE TABLE t ()')
@@ -222,15 +223,16 @@ class Connections(unittest.TestCase):
 
     def test_a_response_arrives_after_notifications_have_filled_the_socket(self):
         node = self.start([], f'{self.address}&host={self.server.folder}', size=1)
-        node.rows('LISTEN news')
+        self.script("CREATE PROCEDURE subscribe() LANGUAGE sql AS 'LISTEN news'")
+        node.rows('CALL subscribe()')
         self.server.ask("SELECT count(pg_notify('news', repeat('x', 7000) || n)) FROM generate_series(1, 200) AS n")
         self.server.await_answer("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'", '1')
         self.assertEqual(node.rows('SELECT 1 AS n'), [{'n': 1}])
 
     def test_a_frequent_statement_takes_one_round_trip(self):
         relay = self.relay()
-        for prepares in False, True:
-            node = self.start(address=relay.uri + PATIENT, size=1, prepares=prepares)
+        for no_cache in True, False:
+            node = self.start(address=relay.uri + PATIENT, size=1, no_cache=no_cache)
             node.price()
 
             def round_trips():
@@ -238,10 +240,7 @@ class Connections(unittest.TestCase):
                 for _ in range(30):
                     node.rows('SELECT price FROM items WHERE id = $1', 1)
                 return relay.round_trips - before
-            if prepares:  # except when it is prepared or forgotten
-                soon(round_trips, holds=lambda count: count == 30)
-            else:
-                self.assertEqual(round_trips(), 30)
+            soon(round_trips, holds=lambda count: count == 30)  # except when it is described, prepared or forgotten
 
     def test_migrations_lift_the_transaction_timeout_of_their_role(self):
         if int(self.server.ask('SHOW server_version_num')) < 170000:

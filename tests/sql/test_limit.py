@@ -55,7 +55,7 @@ class Limit(unittest.TestCase):
 
     def start(self, address, limit, driver=test_sql.DRIVER):
         with mock.patch.object(test_sql, 'DRIVER', driver):
-            return test_sql.Both.start(self, [], address, size=1, result_bytes=limit, prepares=True)
+            return test_sql.Both.start(self, [], address, size=1, result_bytes=limit)
 
     def nodes(self, limit):
         """One for each transport, and the untapped one."""

@@ -47,13 +47,6 @@ class Both:
             node.rows(sql)
             self.assertEqual(status(node)['changed_rows'], count, sql)
 
-    def test_two_columns_with_one_name_are_logged_once(self):
-        node = self.start()
-        for _ in range(2):
-            self.assertEqual(node.rows("SELECT 1 AS z, 'b' AS a, 3 AS z"), [{'a': 'b', 'z': 3}])
-        node.close()
-        self.assertEqual(node.child.log().count('two columns have the same name'), 1)
-
     def test_a_cached_statement_follows_the_ddl_of_another_client(self):
         node = self.start(size=1)
         for column, before, after in ('a', [], []), ('b', ['BEGIN'], ['COMMIT']):
@@ -146,7 +139,8 @@ class Sqlite(Both, unittest.TestCase):
 
     def test_a_read_only_database_is_busy(self):
         node = self.start(size=1)
-        node.rows('PRAGMA query_only = ON')
+        for sql in 'BEGIN DEFERRED', 'PRAGMA query_only = ON':
+            node.rows(sql)
         node.fails('ES_EBUSY', RAISE)
 
     def test_a_migration_without_a_transaction_must_not_begin_one(self):
@@ -233,14 +227,17 @@ class Server(Both):
 
 
 class Direct(Server, unittest.TestCase):
-    """By default a frequent statement means what its text means. test_cache.py has the tests of .prepares_statements."""
+    """With .no_statement_cache a frequent statement means what its text means. test_cache.py has the tests of the default."""
+
+    def start_unprepared(self, *arguments, **options):
+        return self.start(*arguments, size=1, no_cache=True, **options)
 
     def repeat(self, node, sql, *parameters):
         for _ in OFTEN:
             node.rows(sql, *parameters)
 
     def test_a_new_type_of_a_column_changes_no_meaning(self):
-        node, update = self.start(size=1), 'UPDATE items SET price = $1'
+        node, update = self.start_unprepared(), 'UPDATE items SET price = $1'
         self.repeat(node, update, 1)
         self.repeat(node, 'SELECT 1 FROM items WHERE price = $1', 1)
         for kind, term, value in ('BIGINT', 2**40, 2**40), ('TEXT', binary('007'), '007'):
@@ -250,8 +247,8 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(node.rows('SELECT 1 FROM items WHERE price = $1', 7), [])
 
     def test_a_frequent_statement_follows_a_renamed_label_a_new_overload_and_a_real_column(self):
-        node = self.start([(1, "CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t AS SELECT 'a'::mood AS m, 16777217 AS n;"
-                               "CREATE FUNCTION f(bigint) RETURNS int LANGUAGE sql AS 'SELECT 1'")], size=1)
+        node = self.start_unprepared([(1, "CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t AS SELECT 'a'::mood AS m, 16777217 AS n;"
+                                          "CREATE FUNCTION f(bigint) RETURNS int LANGUAGE sql AS 'SELECT 1'")])
         for query, ddl, count in (
                 (["SELECT FROM t WHERE m = 'a'"], "ALTER TYPE mood RENAME VALUE 'a' TO 'b'; ALTER TYPE mood ADD VALUE 'a'", 0),
                 (['SELECT FROM t WHERE f(n) = 1'], "CREATE FUNCTION f(int) RETURNS int LANGUAGE sql AS 'SELECT 2'", 0),
@@ -263,11 +260,14 @@ class Direct(Server, unittest.TestCase):
 
     def test_a_frequent_statement_follows_the_settings_of_its_session(self):
         node = self.start([], size=1)
-        for command in 'SET transform_null_equals = {}', "SELECT set_config('transform_null_equals', '{}', false)":
+        for command in ('SET transform_null_equals = {}', 'SET LOCAL transform_null_equals = {}',
+                        "SELECT set_config('transform_null_equals', '{}', false)", "SELECT set_config('transform_null_equals', '{}', true)"):
             for value, result in ('on', False), ('off', None):
-                node.rows(command.format(value))
+                for sql in 'BEGIN', command.format(value):
+                    node.rows(sql)
                 for _ in OFTEN:
                     self.assertEqual(node.rows('SELECT 1 = NULL AS result'), [{'result': result}])
+                node.rows('COMMIT')
 
     def test_a_frequent_statement_follows_a_replaced_type(self):
         node = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")], size=1)
@@ -281,7 +281,7 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(self.server.ask('SELECT price FROM items'), '1')
 
     def test_a_new_table_hides_one_that_is_later_in_the_search_path(self):
-        node = self.start(address=self.address + '&options=-csearch_path%3Dfront,public', size=1)
+        node = self.start_unprepared(address=self.address + '&options=-csearch_path%3Dfront,public')
         node.price()
         self.script('CREATE SCHEMA front')
         self.addCleanup(self.script, 'DROP SCHEMA front CASCADE')
@@ -290,7 +290,7 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(node.price(), 7)
 
     def test_a_new_table_hides_that_of_a_statement_that_was_frequent_before_its_schema_existed(self):
-        node, update = self.start(size=1), 'UPDATE items SET price = price + 1 RETURNING price'
+        node, update = self.start_unprepared(), 'UPDATE items SET price = price + 1 RETURNING price'
         self.repeat(node, update)
         self.script('CREATE SCHEMA AUTHORIZATION CURRENT_USER')
         self.addCleanup(self.script, "DO $$BEGIN EXECUTE format('DROP SCHEMA %I CASCADE', current_user); END$$")
@@ -299,7 +299,7 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(node.rows(update), [{'price': 101}])
 
     def test_a_statement_that_fails_beside_a_new_schema_is_not_used_again_unchecked(self):
-        node = self.start(size=1)
+        node = self.start_unprepared()
         self.script('ALTER TABLE items ADD CHECK (price < 50)')
         update = 'UPDATE items SET price = $1::int RETURNING id'
         self.repeat(node, update, 1)
@@ -310,7 +310,7 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(node.rows(update, 2), [{'id': 7}])
 
     def test_a_temporary_table_that_a_function_creates_hides_that_of_a_frequent_statement(self):
-        node, select = self.start(address=self.address + '&options=-csearch_path%3Dpublic', size=1), 'SELECT price FROM items'
+        node, select = self.start_unprepared(address=self.address + '&options=-csearch_path%3Dpublic'), 'SELECT price FROM items'
         node.price()
         self.script('CREATE FUNCTION create_temporary(name text) RETURNS void LANGUAGE plpgsql AS'
                     " $$BEGIN EXECUTE format('CREATE TEMP TABLE %I AS SELECT 7 AS price', name); END$$")
@@ -330,8 +330,9 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(node.receive('a').error, 'ES_OK')
 
     def test_a_cancelled_wait_for_a_standby_is_no_success(self):
-        node = self.start(size=1)
-        node.rows('SET client_min_messages = error')  # it hides the server's warning
+        node = self.start([(1, ITEMS + "; CREATE FUNCTION hush() RETURNS text LANGUAGE sql AS $$SELECT set_config('client_min_messages', 'error', false)$$")],
+                          size=1)
+        node.rows('SELECT hush()')  # it hides the server's warning
         self.server.require_standby()
         self.addCleanup(self.server.require_standby, '')
         node.fails('ES_ETIMEOUT', RAISE, timeout_ms=SHORT_MS)
@@ -352,7 +353,7 @@ class Pooled(Server, unittest.TestCase):
     def test_nothing_stays_in_a_session_and_times_come_back_equal(self):
         show = ("SELECT current_setting('TimeZone'), current_setting('client_connection_check_interval'), current_setting('extra_float_digits'),"
                 ' count(*) FROM pg_prepared_statements')
-        node = self.start(size=1, prepares=True)
+        node = self.start(size=1)
         for _ in OFTEN:
             self.assertEqual(node.rows('SELECT $1::timestamptz::timestamp AS t', '{time,0}'), [{'t': '1970-01-01T00:00:00Z'}])
             self.assertEqual(self.pooler.ask(show), self.server.ask(show))

@@ -51,7 +51,7 @@ class Pgpool(unittest.TestCase):
         prices = itertools.count(2)
         for servers in (self.primary, self.standby), (self.standby, self.primary):
             with postgres.Pgpool(servers, self.standby) as pool:
-                node = self.start(migrations, pool.uri + test_sql.PATIENT, size=2, prepares=True)
+                node = self.start(migrations, pool.uri + test_sql.PATIENT, size=2)
                 for price in itertools.islice(prices, 8):
                     self.assertEqual(node.rows(test_sql.RAISE + ' RETURNING price'), [{'price': price}])
                 node.close()

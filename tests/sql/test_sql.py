@@ -58,10 +58,10 @@ class Node:
         return self.answers[who].popleft()
 
     def begin_start(self, address, migrations, size=0, queue=0, idle_ms=LIMIT_MS, result_bytes=0, migration_ms=0, no_cache=False,
-                    prepares=False, verb='start'):
+                    verb='start'):
         steps = ','.join(f'{{{number},{binary(sql)}}}' for number, sql in migrations)
         self.send(f'{{{verb},{binary(address)},{size},{queue},{idle_ms},{result_bytes},{migration_ms},{str(no_cache).lower()},'
-                  f'{str(prepares).lower()},[{steps}]}}')
+                  f'[{steps}]}}')
 
     def post(self, sql, *parameters, who='a', timeout_ms=LIMIT_MS):
         self.send(f'{{{who},{{{timeout_ms},{binary(sql)},[{",".join(map(str, parameters))}]}}}}')
@@ -297,7 +297,7 @@ class Both:
         self.assertEqual(self.start([(1, ITEMS), (2, 'CREATE TABLE more (a TEXT)')]).price(), 0)
 
     def test_a_migration_cannot_commit_a_part_of_itself(self):
-        for sql in f'{RAISE}; COMMIT', f'BEGIN; {RAISE}; COMMIT;', f'{RAISE}; END; BEGIN; {RAISE}', f'{RAISE}; ROLLBACK':
+        for sql in f'{RAISE}; COMMIT', f'BEGIN; {RAISE}; COMMIT;', f'{RAISE}; END; BEGIN; {RAISE}', f'{RAISE}; ROLLBACK', f'ROLLBACK; {RAISE}':
             self.start([(1, ITEMS), (2, sql)], refusal='remove COMMIT')
         self.assertEqual(self.start([(1, ITEMS), (2, f'SAVEPOINT s; {RAISE}; ROLLBACK TO s; RELEASE s')]).price(), 0)
 

@@ -14,7 +14,7 @@ static const char route;
 
 static void handler_waits(void)
 {
-    esi_handler_begin(es_self().id, &route);
+    esi_handler_begin(es_self().id, &route, NULL);
     waits();
 }
 
@@ -52,7 +52,7 @@ static void handle_give_back(void *unused)
 
 static void takes_handle(void)
 {
-    esi_handler_begin(es_self().id, &route);
+    esi_handler_begin(es_self().id, &route, NULL);
     pthread_mutex_lock(&first);
     waits_for_go();
     free_handles--;
@@ -64,7 +64,7 @@ static void takes_handle(void)
 
 static void relocks_forever(void)
 {
-    esi_handler_begin(es_self().id, &route);
+    esi_handler_begin(es_self().id, &route, NULL);
     pthread_mutex_lock(&first);
     waits_for_go();
     for (;;) {
@@ -218,7 +218,7 @@ static void writes(void)
 
 static void as_handler(void (*function)(void))
 {
-    esi_handler_begin(es_self().id, &route);
+    esi_handler_begin(es_self().id, &route, NULL);
     function();
 }
 

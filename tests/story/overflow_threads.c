@@ -28,7 +28,7 @@ static void blocks(void)
 
 static void handler_blocks(const char *route)
 {
-    esi_handler_begin(es_self().id, route);
+    esi_handler_begin(es_self().id, route, NULL);
     blocks();
 }
 
@@ -36,7 +36,7 @@ static void handler_blocks(const char *route)
 static void handler_blocks_later(const char *route)
 {
     const int64_t handovers = node_info().handovers;
-    esi_handler_begin(es_self().id, route);
+    esi_handler_begin(es_self().id, route, NULL);
     while (node_info().handovers == handovers)
         continue;
     blocks();
@@ -225,7 +225,7 @@ NODE_STORY(the_limit_of_the_os_closes_it_too_and_is_read_again, .schedulers = 1)
 
 static void handler_blocks_in_section(const char *route)
 {
-    esi_handler_begin(es_self().id, route);
+    esi_handler_begin(es_self().id, route, NULL);
     ES_BLOCKING {
         blocks();
     }
@@ -235,7 +235,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static void handler_waits_for_lock(const char *route)
 {
-    esi_handler_begin(es_self().id, route);
+    esi_handler_begin(es_self().id, route, NULL);
     begun_count++;
     pthread_mutex_lock(&mutex);
     pthread_mutex_unlock(&mutex);
@@ -268,7 +268,7 @@ static pthread_barrier_t backend; /* no signal ends a wait at a barrier */
 
 static void handler_hangs(const char *route)
 {
-    esi_handler_begin(es_self().id, route);
+    esi_handler_begin(es_self().id, route, NULL);
     begun_count++;
     pthread_barrier_wait(&backend);
 }

@@ -519,6 +519,11 @@ SWEEP(esi_is_revocable, TAKES_NOTHING)
     EXPECT(!TRY(esi_is_revocable(es_self())));
 }
 
+SWEEP(esi_transaction_observer_get, TAKES_NOTHING)
+{
+    EXPECT(!TRY(esi_transaction_observer_get()));
+}
+
 SWEEP(esi_deadline_after_debugger, TAKES_NOTHING)
 {
     EXPECT(TRY(esi_deadline_after_debugger(1, 1000)) == 1);

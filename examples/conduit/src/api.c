@@ -125,24 +125,6 @@ es_term api_now(void)
     return es_keep(ES_SQL_TIME(es_wall_ms() * 1000));
 }
 
-/* A success without COMMIT would lose data, so it becomes an error. */
-void api_after(es_http *request, int status)
-{
-    if (status >= 400 || !es_sql_is_in_transaction(&database))
-        return;
-    es_log(ES_LOG_ERROR, "%s has responded with %d before its COMMIT", es_http_path(request), status);
-    es_http_error(request, 500, "the request has failed: see the log of the service");
-}
-
-/* Rolls back the transaction of a route that has returned after an error. */
-void api_cleanup(es_http *request)
-{
-    if (es_http_status(request) < 400 || !es_sql_is_in_transaction(&database))
-        return;
-    if (!api_query(request, "ROLLBACK"))
-        es_log(ES_LOG_WARNING, "ROLLBACK has failed, so the exit of the request ends its transaction");
-}
-
 bool api_probe(void)
 {
     return es_sql_ping(&database, 1000) == ES_OK;

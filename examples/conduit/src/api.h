@@ -46,8 +46,6 @@ es_term api_nullable(const char *text);
 es_term api_now(void);
 
 /* For ES_HTTP(). */
-void api_after(es_http *request, int status);
-void api_cleanup(es_http *request);
 bool api_probe(void);
 
 /* ---- the response ---- */

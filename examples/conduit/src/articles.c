@@ -149,7 +149,7 @@ static ES_CHECKED bool tags_insert(es_http *request, int64_t article, const json
     return true;
 }
 
-/* If a tag is rejected, api_cleanup() rolls the article back. */
+/* If a tag is rejected, the error response rolls the article back. */
 void article_create(es_http *request)
 {
     int64_t user;

@@ -50,7 +50,7 @@
     "  (SELECT " to_array " FROM (SELECT name FROM tags WHERE article_id = a.id ORDER BY name) t) AS tags" \
     " FROM articles a JOIN users u ON u.id = a.author_id"
 
-ES_SQL(database, .setting = "database", .prepares_statements = true,
+ES_SQL(database, .setting = "database",
        ES_MIGRATIONS({1, .sqlite = TABLES("INTEGER PRIMARY KEY AUTOINCREMENT"),
                       .postgres = TABLES("BIGSERIAL PRIMARY KEY")},
                      {2, .sqlite = ARTICLE_DETAILS("json_group_array(name)"),

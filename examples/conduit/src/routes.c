@@ -46,6 +46,5 @@ static const es_http_route routes[] = {
 };
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen"}, .routes = routes,
-        .before = cors_allow, .after = api_after, .cleanup = api_cleanup, .probe = api_probe,
-        .grace_ms = 30000, .late_max = 16, .counts_malloc = GUARDED, .reads_settings = true,
-        .has_json_errors = true);
+        .before = cors_allow, .probe = api_probe, .grace_ms = 30000, .late_max = 16, .counts_malloc = GUARDED,
+        .reads_settings = true, .has_json_errors = true);

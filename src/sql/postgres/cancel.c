@@ -62,7 +62,7 @@ static es_err session_discard_results(struct esi_pq_session *session, int64_t de
         esi_pq_take_result(session);
         if (PQstatus(session->connection) != CONNECTION_OK)
             return ES_ECLOSED;
-    } while (session->result);
+    } while (!esi_pq_has_all_results(session));
     return ES_OK;
 }
 

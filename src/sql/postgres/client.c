@@ -188,8 +188,10 @@ es_err esi_pq_client_receive(struct esi_pq_client *c, bool is_sent, int64_t dead
         esi_pq_take_result(session);
         if (session->has_missed_standby)
             return client_lose(c, ES_ECLOSED, NO_STANDBY);
-        if (!session->result)
+        if (esi_pq_has_all_results(session))
             break;
+        if (!session->result)
+            continue;
         const es_err rows_error = rows ? client_add_rows(c, rows, &bytes, &row_count, deadline_ns) : ES_OK;
         if (rows_error != ES_OK)
             return rows_error;

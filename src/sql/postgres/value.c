@@ -3,8 +3,6 @@
 
 #include "sql/driver.h"
 
-enum { OID_OID = 26, JSON_OID = 114, FLOAT4_OID = 700, FLOAT8_OID = 701 };
-enum { TIMESTAMP_OID = 1114, TIMESTAMPTZ_OID = 1184, NUMERIC_OID = 1700, JSONB_OID = 3802 };
 enum { BINARY_FORMAT = 1 };
 
 /* ---- results ---- */
@@ -19,18 +17,18 @@ static enum esi_sql_type column_type(const PGresult *result, int column)
     case ESI_PQ_INT2:
     case ESI_PQ_INT4:
     case ESI_PQ_INT8:
-    case OID_OID:
+    case ESI_PQ_OID:
         return ESI_SQL_INTEGER;
-    case FLOAT4_OID:
-    case FLOAT8_OID:
+    case ESI_PQ_FLOAT4:
+    case ESI_PQ_FLOAT8:
         return ESI_SQL_FLOAT;
-    case NUMERIC_OID:
+    case ESI_PQ_NUMERIC:
         return ESI_SQL_DECIMAL;
-    case TIMESTAMP_OID:
-    case TIMESTAMPTZ_OID:
+    case ESI_PQ_TIMESTAMP:
+    case ESI_PQ_TIMESTAMPTZ:
         return ESI_SQL_TIME;
-    case JSON_OID:
-    case JSONB_OID:
+    case ESI_PQ_JSON:
+    case ESI_PQ_JSONB:
         return ESI_SQL_JSON;
     default:
         return ESI_SQL_TEXT;
@@ -75,7 +73,7 @@ static size_t value_add(struct esi_sql_rows *rows, const PGresult *result, int r
     return ESI_SQL_VALUE_BYTES + (type == ESI_SQL_BLOB ? length / 2 : length);
 }
 
-static const char *column_name(void *result, int column)
+const char *esi_pq_column_name(void *result, int column)
 {
     return PQfname(result, column);
 }
@@ -89,7 +87,7 @@ size_t esi_pq_row_add(struct esi_sql_rows *rows, PGresult *result, int row)
         return ESI_SQL_VALUE_BYTES;
     }
     if (rows->column_count == 0)
-        esi_sql_rows_set_columns(rows, count, column_name, result);
+        esi_sql_rows_set_columns(rows, count, esi_pq_column_name, result);
     if (row == 0)
         esi_sql_rows_reserve(rows, (size_t)PQntuples(result) * (size_t)count);
     for (int column = 0; column < count; column++)
@@ -148,4 +146,81 @@ void esi_pq_parameters_fini(struct esi_pq_parameters *p)
             es_free(p->texts[i]);
     }
     es_free(p->values);
+}
+
+/* ---- parameters of a prepared statement ---- */
+
+/* In `form`, 9 stands for a digit, and f for a hexadecimal one in lower case. */
+static bool text_has_form(const char *text, const char *form)
+{
+    for (; *form; form++, text++) {
+        const bool is_digit = *text >= '0' && *text <= '9';
+        const bool is_hex = is_digit || (*text >= 'a' && *text <= 'f');
+        if (*form == '9' && !is_digit)
+            return false;
+        if (*form == 'f' && !is_hex)
+            return false;
+        if (*form == '-' && *text != '-')
+            return false;
+    }
+    return *text == '\0';
+}
+
+/* A string counts too, if the server would print the number in the same way. */
+static bool value_is_integer_up_to(const struct esi_sql_value *value, const char *text, int64_t limit)
+{
+    char printed[ESI_SQL_NUMBER_BYTES];
+    int64_t integer = value->integer;
+    if (value->type != ESI_SQL_INTEGER) {
+        if (!esi_sql_integer_parse(text, &integer))
+            return false;
+        esi_sql_integer_print(integer, printed);
+        if (strcmp(printed, text) != 0)
+            return false;
+    }
+    return integer >= -limit && integer <= limit;
+}
+
+/* Numbers and times of different types can be compared and mixed, so an obsolete type would go unnoticed.
+ * With any other type the server rejects a read, but a write converts the value. Even a NULL rounds what it
+ * is mixed with, if its type is a float. */
+bool esi_pq_parameter_is_safe_as(const struct esi_pq_parameters *p, int index, Oid type, bool may_write)
+{
+    const struct esi_sql_value *value = &p->values[index];
+    const char *text = p->texts[index];
+    if (value->type == ESI_SQL_NULL)
+        return type != ESI_PQ_FLOAT4 && type != ESI_PQ_FLOAT8;
+    switch (type) {
+    case ESI_PQ_TEXT:
+    case ESI_PQ_VARCHAR:
+    case ESI_PQ_JSON:
+        return true;
+    case ESI_PQ_INT2:
+        return value_is_integer_up_to(value, text, INT16_MAX);
+    case ESI_PQ_INT4:
+        return value_is_integer_up_to(value, text, INT32_MAX);
+    case ESI_PQ_INT8:
+        return value_is_integer_up_to(value, text, INT64_MAX);
+    case ESI_PQ_FLOAT4:
+        return false;
+    case ESI_PQ_FLOAT8:
+        return value->type == ESI_SQL_FLOAT;
+    case ESI_PQ_NUMERIC:
+        return value->type == ESI_SQL_DECIMAL || value->type == ESI_SQL_INTEGER;
+    case ESI_PQ_DATE:
+        return text_has_form(text, "9999-99-99");
+    case ESI_PQ_TIMESTAMP:
+    case ESI_PQ_TIMESTAMPTZ:
+        return value->type == ESI_SQL_TIME;
+    case ESI_PQ_BOOL:
+        return value->type == ESI_SQL_BOOL || !may_write;
+    case ESI_PQ_BYTEA:
+        return value->type == ESI_SQL_BLOB || !may_write;
+    case ESI_PQ_JSONB:
+        return value->type == ESI_SQL_JSON || !may_write;
+    case ESI_PQ_UUID:
+        return text_has_form(text, "ffffffff-ffff-ffff-ffff-ffffffffffff") || !may_write;
+    default:
+        return !may_write;
+    }
 }

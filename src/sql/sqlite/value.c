@@ -161,7 +161,7 @@ static void value_build(es_builder *builder, enum esi_sql_type type, int stored,
     }
 }
 
-static const char *column_name(void *statement, int column)
+const char *esi_sqlite_column_name(void *statement, int column)
 {
     const char *name = sqlite3_column_name(statement, column);
     if (!name)
@@ -174,7 +174,7 @@ void esi_sqlite_rows_add(struct esi_sql_rows *rows, sqlite3_stmt *statement, sql
 {
     const int columns = sqlite3_column_count(statement);
     if (count > 0)
-        esi_sql_rows_set_columns(rows, columns, column_name, statement);
+        esi_sql_rows_set_columns(rows, columns, esi_sqlite_column_name, statement);
     esi_sql_rows_reserve(rows, count);
     for (size_t i = 0; i < count; i++) {
         const int column = (int)(i % (size_t)columns), stored = column_storage(statement, column, values[i]);

@@ -13,4 +13,7 @@ ES_CHECKED es_err esi_sqlite_bind(sqlite3_stmt *statement, es_term parameters);
 void esi_sqlite_rows_add(struct esi_sql_rows *rows, sqlite3_stmt *statement, sqlite3_value **values,
                          size_t count);
 
+/* The esi_sql_column_namer of an sqlite3_stmt. */
+const char *esi_sqlite_column_name(void *statement, int column);
+
 #endif

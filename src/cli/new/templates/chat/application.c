@@ -2,7 +2,7 @@
 #include "chat.h"
 
 /* Each migration runs once, at a start or an upgrade. To change the tables, add one with the next number. */
-ES_SQL(database, .setting = "database", .prepares_statements = true,
+ES_SQL(database, .setting = "database",
        ES_MIGRATIONS({1, .sql = "CREATE TABLE sessions (token TEXT PRIMARY KEY, name TEXT NOT NULL);"
                                 "CREATE TABLE rooms (name TEXT PRIMARY KEY, last BIGINT NOT NULL);"
                                 "INSERT INTO rooms VALUES ('lobby', 0);"
