@@ -113,8 +113,12 @@ ES_API es_err es_packet(int fd, es_packet_type type, size_t max_bytes);
  * Only one process at a time may call it for a stream. Process only. */
 ES_API int64_t es_read_packet(int fd, void *buffer, size_t size, int64_t deadline_ns);
 
-/* As es_write(), and writes the header of the es_packet() type before `data`. ES_ERANGE: the length does not
- * fit into the header, and nothing was written. Process only. Source: gen_tcp:send/2 with {packet, N}. */
+/* As es_write(), and writes the header of the es_packet() type before `data`. These errors write nothing:
+ *   ES_ERANGE  the length does not fit into the header
+ *   ES_EBUSY   another packet is half written, since its writer waits, has timed out or has exited. Close the
+ *              stream, or complete that packet with es_write() and call es_packet() again
+ *
+ * Process only. Source: gen_tcp:send/2 with {packet, N}. */
 ES_API int64_t es_write_packet(int fd, const void *data, size_t size, int64_t deadline_ns);
 
 /* ------------------------ active mode */
@@ -162,7 +166,8 @@ ES_API es_err es_fd_give(int fd, es_pid pid);
 
 /* Waits until `fd`, any descriptor that can be polled, has one of `events`: POLLIN (readable), POLLOUT
  * (writable) or POLLPRI (urgent data, or a change of a file in /sys or /proc). Returns the events that
- * occurred, as poll(2) does, including POLLHUP and POLLERR.
+ * occurred, as poll(2) does, including POLLHUP and POLLERR. Linux reports a change in /proc only once, and
+ * loses one that coincides with the start of a wait, so also read such a file after a timeout.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  `fd` is not open, or es_close() closed it
  *   ES_EINVAL   `events` has another value

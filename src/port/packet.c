@@ -24,6 +24,7 @@ static es_err set_packet(struct esi_descriptor *d, es_packet_type type, size_t m
     if (s) {
         s->packet = type;
         s->packet_max = max_bytes ? max_bytes : ESI_PACKET_MAX_DEFAULT;
+        s->has_partial_packet = false;
     }
     pthread_mutex_unlock(&d->lock);
     return s ? ES_OK : ES_ENOMEM;
@@ -171,16 +172,14 @@ int64_t es_write_packet(int fd, const void *data, size_t size, int64_t deadline_
     es_err error = esi_stream_enter("write_packet", fd, &self, &d);
     if (error != ES_OK)
         return error;
-    uint8_t header[4];
-    size_t length = esi_packet_header_size(type_of(d));
+    const es_packet_type type = type_of(d);
+    const size_t length = esi_packet_header_size(type);
     int64_t result;
-    for (size_t i = 0; i < length; i++)
-        header[i] = (uint8_t)(size >> 8 * (length - 1 - i));
     if (length && length < sizeof size && size >> 8 * length)
         result = esi_fail(self, ES_ERANGE, "write_packet: %zu bytes do not fit behind a length of %zu", size,
                           length);
     else
-        result = esi_stream_write(self, d, header, length, data, size, deadline_ns);
+        result = esi_stream_write(self, d, type, data, size, deadline_ns);
     esi_leave();
     return result;
 }

@@ -253,6 +253,7 @@ int64_t es_read_exactly(int fd, void *buffer, size_t size, int64_t deadline_ns)
 struct pieces {
     const struct iovec *of;
     size_t count, done, size;
+    bool is_packet;
 };
 
 /* For this file, a terminal is one more kind of pipe: send(2) works on neither. */
@@ -312,10 +313,33 @@ static ssize_t write_now(struct esi_descriptor *d, const struct pieces *p)
     return written;
 }
 
+/* As write_now(), but fails with EBUSY instead of beginning a packet inside another. The lock makes the write
+ * and its note one step, so writers of whole packets never hinder each other. */
+static ssize_t write_packet_now(struct esi_descriptor *d, const struct pieces *p)
+{
+    ssize_t written = -1;
+    int code = EBUSY;
+    pthread_mutex_lock(&d->lock);
+    struct esi_stream *s = atomic_load_explicit(&d->stream, memory_order_relaxed); /* NULL: it was closed */
+    if (!s || !s->has_partial_packet || p->done > 0) {
+        written = write_now(d, p);
+        code = *es_errno();
+    }
+    if (s && written > 0)
+        s->has_partial_packet = p->done + (size_t)written < p->size;
+    pthread_mutex_unlock(&d->lock);
+    *es_errno() = code;
+    return written;
+}
+
 static int64_t write_refused(struct esi_process *self, struct esi_descriptor *d, const struct pieces *p,
                              int code)
 {
     char said[80] = "";
+    if (p->is_packet && code == EBUSY)
+        return esi_fail(self, ES_EBUSY,
+                        "write_packet: another packet is half written: let one process write, and close the "
+                        "stream after an error");
     if (p->done > 0)
         snprintf(said, sizeof said, "%zu of %zu bytes were written: ", p->done, p->size);
     return esi_stream_refused(self, "write", d, said, code);
@@ -326,7 +350,7 @@ static es_err stream_write_all(struct esi_process *self, struct esi_descriptor *
 {
     while (p->done < p->size) {
         struct esi_edge edge = esi_edge_look(d, ESI_OUT);
-        ssize_t count = write_now(d, p);
+        ssize_t count = p->is_packet ? write_packet_now(d, p) : write_now(d, p);
         if (count >= 0) {
             p->done += (size_t)count;
             charge_bytes(self, count);
@@ -342,11 +366,15 @@ static es_err stream_write_all(struct esi_process *self, struct esi_descriptor *
     return ES_OK;
 }
 
-int64_t esi_stream_write(struct esi_process *self, struct esi_descriptor *d, const void *header,
-                         size_t header_size, const void *data, size_t size, int64_t deadline_ns)
+int64_t esi_stream_write(struct esi_process *self, struct esi_descriptor *d, es_packet_type type,
+                         const void *data, size_t size, int64_t deadline_ns)
 {
-    const struct iovec of[2] = {{(void *)(uintptr_t)header, header_size}, {(void *)(uintptr_t)data, size}};
-    struct pieces pieces = {of, 2, 0, header_size + size};
+    uint8_t header[4];
+    const size_t header_size = esi_packet_header_size(type);
+    for (size_t i = 0; i < header_size; i++)
+        header[i] = (uint8_t)(size >> 8 * (header_size - 1 - i));
+    const struct iovec of[2] = {{header, header_size}, {(void *)(uintptr_t)data, size}};
+    struct pieces pieces = {of, 2, 0, header_size + size, type != ES_PACKET_RAW};
     es_err error = stream_write_all(self, d, &pieces, deadline_ns);
     return error == ES_OK ? (int64_t)size : error;
 }
@@ -358,7 +386,7 @@ int64_t es_write(int fd, const void *data, size_t size, int64_t deadline_ns)
     es_err error = esi_stream_enter("write", fd, &self, &d);
     if (error != ES_OK)
         return error;
-    int64_t result = esi_stream_write(self, d, NULL, 0, data, size, deadline_ns);
+    int64_t result = esi_stream_write(self, d, ES_PACKET_RAW, data, size, deadline_ns);
     esi_leave();
     return result;
 }
@@ -368,7 +396,7 @@ es_err esi_stream_write_pieces(int fd, const struct iovec *of, size_t count, siz
 {
     struct esi_process *self;
     struct esi_descriptor *d;
-    struct pieces pieces = {of, count, *done, 0};
+    struct pieces pieces = {of, count, *done, 0, false};
     for (size_t i = 0; i < count; i++)
         pieces.size += of[i].iov_len;
     es_err error = esi_stream_enter("write", fd, &self, &d);

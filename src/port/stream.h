@@ -20,7 +20,8 @@ struct esi_stream {
     int64_t credit; /* messages that may still be sent in active mode; ES_INFINITY: unlimited; 0: passive */
     es_packet_type packet;
     size_t packet_max;
-    char *bytes; /* data that was read ahead: [start, end) of `room` bytes; NULL: none */
+    bool has_partial_packet; /* a writer waits within a packet, or has given up there */
+    char *bytes;             /* data that was read ahead: [start, end) of `room` bytes; NULL: none */
     size_t start, end, room;
     /* id of the process that is giving it away, during which active mode reads nothing; 0: none */
     uint64_t holder;
@@ -85,9 +86,9 @@ ES_CHECKED es_err esi_stream_enter(const char *call, int fd, struct esi_process 
 es_err esi_stream_refused(struct esi_process *self, const char *call, struct esi_descriptor *d,
                           const char *said, int code);
 
-/* Writes `header_size` bytes and then all of `data`, in as few system calls as possible. Returns `size`. */
-int64_t esi_stream_write(struct esi_process *self, struct esi_descriptor *d, const void *header,
-                         size_t header_size, const void *data, size_t size, int64_t deadline_ns);
+/* Writes the header of `type` and then all of `data`, in as few system calls as possible. Returns `size`. */
+int64_t esi_stream_write(struct esi_process *self, struct esi_descriptor *d, es_packet_type type,
+                         const void *data, size_t size, int64_t deadline_ns);
 
 /* As es_write(), for `count` pieces one after the other, of which the last has bytes. Begins behind the first
  * `*done` bytes and adds what it writes, so that a second call can go on after ES_ETIMEOUT. */

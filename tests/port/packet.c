@@ -92,6 +92,45 @@ REAL_STORY(a_header_is_big_endian_and_takes_each_length_that_fits, 1, "")
     }
 }
 
+static char long_packet[4 << 20]; /* more than a socket holds */
+
+STORY(no_packet_is_written_into_one_that_has_timed_out, "")
+{
+    int pair[2];
+    open_packets(pair, ES_PACKET_4, 0);
+    EXPECT(es_write_packet(pair[0], long_packet, sizeof long_packet, es_deadline_in_ms(1)) == ES_ETIMEOUT);
+    while (es_read(pair[1], long_packet, sizeof long_packet, es_deadline_in_ms(0)) > 0)
+        continue;
+    EXPECT(es_write_packet(pair[0], "abc", 3, soon()) == ES_EBUSY);
+    EXPECT(detail_says("half written"));
+    EXPECT(es_packet(pair[0], ES_PACKET_4, 0) == ES_OK);
+    EXPECT(es_write_packet(pair[0], "abc", 3, soon()) == 3);
+    EXPECT(reads_packet(pair[1], "abc"));
+}
+
+static void writes_long_packet(int *fd)
+{
+    EXPECT(es_write_packet(*fd, long_packet, sizeof long_packet, ES_INFINITY) == sizeof long_packet);
+}
+
+STORY(no_packet_is_written_into_that_of_a_writer_that_waits, "")
+{
+    static char back[sizeof long_packet];
+    int pair[2];
+    open_packets(pair, ES_PACKET_4, sizeof back);
+    const es_pid writer = es_spawn_link(writes_long_packet, &pair[0]);
+    const es_ref monitor = es_monitor(writer);
+    EXPECT(es_wait_fd(pair[1], POLLIN, soon()) > 0);
+    EXPECT(es_write_packet(pair[0], "abc", 3, soon()) == ES_EBUSY);
+    EXPECT(es_read_packet(pair[1], back, sizeof back, ES_INFINITY) == sizeof back);
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_normal)) {
+        }
+    }
+    EXPECT(es_write_packet(pair[0], "abc", 3, soon()) == 3);
+    EXPECT(reads_packet(pair[1], "abc"));
+}
+
 /* The packets end at all places of the buffer that the runtime reads ahead into. */
 STORY(many_packets_that_wait_are_read_whole_and_in_order, "")
 {
