@@ -56,12 +56,14 @@ ES_HTTP(with_comma, .listener = {.address = "127.0.0.1:0"},
         .origins = "https://a.example, https://b.example");
 ES_HTTP(with_star, .listener = {.address = "127.0.0.1:0"}, .origins = "https://*.example");
 ES_HTTP(with_host, .listener = {.address = "127.0.0.1:0"}, .origins = "a.example");
+ES_HTTP(with_hidden, .listener = {.address = "127.0.0.1:0"},
+        ES_ROUTES({"GET /users/{id}", file_get}, {"GET /users/me", file_get}));
 ES_HTTP(unguarded, .listener = {.address = "127.0.0.1:0"}, .counts_malloc = true);
 
 /* Answers 204 if none of them starts. */
 static void wrong_get(es_http *request)
 {
-    const es_behaviour *const sites[] = {&with_slash, &with_comma, &with_star, &with_host};
+    const es_behaviour *const sites[] = {&with_slash, &with_comma, &with_star, &with_host, &with_hidden};
     for (size_t i = 0; i < sizeof sites / sizeof(const es_behaviour *); i++)
         if (!es_pid_is_none(es_start(sites[i], 0))) {
             es_http_error(request, 409, "%s has started", sites[i]->name);

@@ -163,8 +163,6 @@ static const es_http_route routes[] = {
     {"GET /large", large_get},
     {"GET /blocking", blocking_get},
     {"GET /fail/{how}", fail_get},
-    {"HEAD /fail/hidden", page_get},
-    {"GET /files/a/{b}", page_get},
     {"BAN /", page_get},
     {"/fail/any", page_get},
     {"GET /fail/", page_get},

@@ -90,9 +90,10 @@ class Origins(SiteCase):
             self.assertEqual(answer.status, 200)
             self.assertEqual((answer.getheader('Access-Control-Allow-Origin'), answer.getheader('Access-Control-Allow-Credentials')), expected)
 
-    def test_an_origin_that_no_browser_sends_fails_the_start(self):
+    def test_an_origin_that_no_browser_sends_fails_the_start_and_so_does_a_hidden_route(self):
         self.assertEqual(self.ask('/wrong').data, b'')
         self.await_log('.origins must have the form')
+        self.await_log('the route "GET /users/me" can never match: move it before')
 
     def test_a_plain_program_says_that_it_cannot_count_malloc(self):
         self.assertEqual(self.ask('/unguarded').status, 204)

@@ -168,10 +168,10 @@ class Requests(Case):
         self.assertIn('Zürich|'.encode(), self.exchange(request.encode()))
         self.assertIn(b'percent-encode', self.exchange(request.encode('latin-1')))
 
-    def test_a_route_that_can_never_match_gets_a_warning(self):
+    def test_a_route_with_an_unsupported_method_gets_a_warning(self):
         self.ask('/client')
         self.await_log('path=/client')
-        self.assertEqual(re.findall('route "(.*?)" can never', self.log()), ['HEAD /fail/hidden', 'GET /files/a/{b}', 'BAN /'] * 2)
+        self.assertEqual(re.findall('route "(.*?)" can never', self.log()), ['BAN /'] * 2)
 
     def test_an_error_keeps_the_headers_of_the_middleware_and_is_reported(self):
         connection, names = self.keep_alive(), ('Access-Control-Allow-Origin', 'Request-Id', 'Cache-Control', 'Content-Language', 'X-Handler')
