@@ -46,6 +46,7 @@ void esi_http_transaction_on_response(es_http *r)
     if (!request_has_sent_success(r))
         return;
     r->transactions.outcome = ESI_HTTP_COMMIT_AWAITED;
+    r->transactions.observer.has_responded = true;
     request_notify_connection(r);
 }
 

@@ -18,6 +18,7 @@ struct loan {
     es_atom pool;
     es_pid worker; /* ES_NO_PID: the transaction has lost it */
     bool has_failed;
+    bool has_failed_late; /* after an HTTP handler has reported success */
 };
 
 static const char loans_key, status_key;
@@ -156,6 +157,12 @@ static void loans_roll_back(void)
     }
 }
 
+static bool observer_has_responded(void)
+{
+    const struct esi_transaction_observer *observer = esi_transaction_observer_get();
+    return observer && observer->has_responded;
+}
+
 static void observer_notify(enum esi_transaction_event event)
 {
     struct esi_transaction_observer *observer = esi_transaction_observer_get();
@@ -205,8 +212,9 @@ static es_err query_in_transaction(struct loan *loan, const char *sql, es_term p
         error = loan_call(loan, sql, parameters, deadline_ns, rows);
     else if (rows)
         *rows = es_nil();
-    const bool is_lost = error != ES_OK || (verb == ESI_SQL_ROLLBACK && loan->has_failed);
+    const bool is_lost = verb == ESI_SQL_ROLLBACK ? loan->has_failed_late : error != ES_OK;
     loan->has_failed = error != ES_OK;
+    loan->has_failed_late = loan->has_failed && observer_has_responded();
     const bool has_ended = error == ES_OK ? es_pid_is_none(loan->worker) : verb == ESI_SQL_COMMIT;
     if (has_ended || verb == ESI_SQL_ROLLBACK) {
         loan_roll_back(loan); /* SQLite's transaction stays after a COMMIT that has failed */

@@ -86,6 +86,7 @@ SIMULATED_STORY(a_success_stays_if_its_transaction_ends_as_intended, "")
     EXPECT_INT(status_of("202," WRITE "COMMIT"), 202);
     EXPECT_INT(status_of(WRITE "200,SAVEPOINT s,wrong,ROLLBACK TO s,COMMIT"), 200);
     EXPECT_INT(status_of(WRITE "200,ROLLBACK"), 200);
+    EXPECT_INT(status_of(WRITE "wrong,200,ROLLBACK"), 200);
     script = WRITE "200";
     say(client, GET("/?commit"));
     EXPECT_INT(hear_status(client, SECOND), 200);
@@ -116,6 +117,7 @@ SIMULATED_STORY(a_success_becomes_500_if_its_transaction_then_fails, "")
     start();
     EXPECT_INT(status_of(WRONG_WRITE "200,COMMIT,409"), 500);
     EXPECT_INT(status_of(WRITE "200,wrong,ROLLBACK"), 500);
+    EXPECT_INT(status_of(WRITE "wrong,200,COMMIT"), 500);
     EXPECT_INT(status_of("+BEGIN," WRONG_WRITE "200,COMMIT,+COMMIT"), 500);
     EXPECT_INT(status_of("+BEGIN," WRONG_WRITE "200,+COMMIT,COMMIT"), 500);
     EXPECT_INT(row_count(), 0);

@@ -229,6 +229,7 @@ class Prepared(Case):
                 ('integer', 1, 'text', binary('007'), '007'), ('integer', 1, 'bigint', 2**40, str(2**40)),
                 ('smallint', 1, 'integer', -2**20, str(-2**20)), ('smallint', 1, 'integer', 2**20, str(2**20)), ('bigint', 1, 'numeric', 2.5, '2.5'),
                 ('numeric', 1, 'text', binary('007'), '007'), ('real', 0.5, 'float8', 0.1, '0.1'),
+                ('float8', 0.5, 'numeric', 0.1 + 0.2, str(0.1 + 0.2)),
                 ('float8', 0.5, 'numeric', f'{{decimal,{binary(digits)}}}', digits), ('boolean', 'true', 'text', binary('y'), 'y'),
                 ('uuid', binary(uuid), 'text', binary(uuid.upper()), uuid.upper()), ('jsonb', '{json,<<"1">>}', 'text', binary('[1,2]'), '[1,2]'),
                 ('date', binary('2026-03-01'), 'timestamp', binary('2026-03-01 10:00'), '2026-03-01 10:00:00'),
@@ -252,11 +253,11 @@ class Prepared(Case):
 
     def test_the_usual_value_of_each_type_runs_prepared(self):
         node = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")])
-        writes = [('smallint', 2**15 - 1), ('integer', binary('-42')), ('bigint', 2**63 - 1), ('numeric', 1), ('numeric', '{decimal,<<"1.5">>}'), ('float8', 0.5),
+        writes = [('smallint', 2**15 - 1), ('integer', binary('-42')), ('bigint', 2**63 - 1), ('numeric', 1), ('numeric', '{decimal,<<"1.5">>}'),
                   ('text', binary('007')), ('text', 7), ('varchar(9)', binary('a')), ('boolean', 'true'), ('bytea', '{blob,<<"a">>}'), ('mood', 'null'),
                   ('json', '{json,<<"1">>}'), ('jsonb', '{json,<<"1">>}'), ('timestamp', '{time,0}'), ('timestamptz', '{time,0}'),
                   ('date', binary('2026-03-19')), ('uuid', binary('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380f11'))]
-        reads = [('mood', binary('a')), ('boolean', 1), ('uuid', binary('A' * 32)), ('jsonb', binary('1')), ('bytea', binary('a'))]
+        reads = [('float8', 0.5), ('mood', binary('a')), ('boolean', 1), ('uuid', binary('A' * 32)), ('jsonb', binary('1')), ('bytea', binary('a'))]
         for sql, cases in ('INSERT INTO t VALUES ($1)', writes), ('SELECT FROM t WHERE a = $1', reads):
             for kind, term in cases:
                 def plans():

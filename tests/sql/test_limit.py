@@ -22,7 +22,8 @@ TOO_LARGE = 'the rows have more than {} bytes: add a LIMIT, or raise .result_byt
 ENDLESS = '(SELECT generate_series(1, 1e15::bigint)) AS endless'
 
 # Columns, and the bytes of their values.
-COLUMNS = (('', 0), ('NULL', 0), ("'', 12345, true", 6), ("'\u20ac', NULL::bytea", 3), (r"'\x00ff5c'::bytea, 'abc', ''::bytea", 4 + 3 + 1))
+COLUMNS = (('', 0), ('NULL', 0), ("'' AS a, 12345 AS b, true", 6), ("'\u20ac', NULL::bytea", 3),
+           (r"'\x00ff5c'::bytea AS a, 'abc', ''::bytea", 4 + 3 + 1))
 
 
 def blob(size):

@@ -79,6 +79,7 @@ class Both:
             self.assertEqual(self.run_all(node, 'BEGIN', insert, f'SELECT {self.LAST_KEY} AS id'), [{'id': key}])
             node.rows('COMMIT')
             self.assertIn('RETURNING', node.fails('ES_EINVAL', f'SELECT {self.LAST_KEY} AS id'))
+        node.fails('ES_EINVAL', f'INSERT INTO t (n) VALUES ({self.LAST_KEY})')
         node.rows(f'{insert} RETURNING {self.LAST_KEY}')
 
 
@@ -141,7 +142,8 @@ class Server(Both):
         "LOAD 'plpgsql'": 'session_preload_libraries',
     }
     WORKERS = ["SELECT set_config('app.tenant', '7', false), price FROM items", "UPDATE items SET price = set_config('app.tenant', '0', false)::int",
-               'DO $a$BEGIN IF true THEN SET app.tenant = 7; END IF; END$a$', 'DO $$BEGIN PERFORM pg_advisory_lock(1); END$$']
+               'DO $a$BEGIN IF true THEN SET app.tenant = 7; END IF; END$a$', 'DO $$BEGIN PERFORM pg_advisory_lock(1); END$$',
+               "DO $$BEGIN EXECUTE format('SET search_path = %I', 'other'); END$$"]
 
     @classmethod
     def setUpClass(cls):
@@ -158,7 +160,9 @@ class Server(Both):
     def test_outside_a_transaction_state_is_rejected_with_a_remedy(self):
         node = self.start()
         before = node.rows(self.STATE)
-        local = dict.fromkeys(['SET LOCAL app.tenant = 7', 'SET TRANSACTION READ ONLY', 'CREATE TEMP TABLE t (n int) ON COMMIT DROP'], 'BEGIN')
+        local = dict.fromkeys(['SET LOCAL app.tenant = 7', 'SET TRANSACTION READ ONLY', 'CREATE TEMP TABLE t (n int) ON COMMIT DROP',
+                               "SELECT set_config('role', 'pg_monitor', true)", 'SELECT pg_try_advisory_xact_lock(1) AS a',
+                               'CREATE TEMP TABLE t ON COMMIT DROP AS SELECT 1'], 'BEGIN')
         for sql, remedy in (self.SETTERS | local).items():
             self.assertIn(remedy, node.fails('ES_EINVAL', sql))
         self.assertEqual(node.rows(self.STATE), before)
@@ -178,7 +182,7 @@ class Server(Both):
     def test_no_state_outlasts_a_statement_that_also_does_other_work(self):
         node = self.start()
         before = node.rows(self.STATE)
-        for sql in *self.WORKERS, 'DISCARD ALL':
+        for sql in *self.WORKERS, 'DISCARD ALL', "CREATE TABLE z AS SELECT set_config('app.tenant', '7', false)":
             self.run_or_reject(node, sql)
             self.assertEqual(node.rows(self.STATE, who='b'), before, sql)
 
@@ -202,12 +206,12 @@ class Server(Both):
         for sql in ('COMMIT', "SELECT set_config('app.tenant', '7', 't'), price FROM items", 'SELECT 1 AS n INTO temp FROM items', 'INSERT INTO temp VALUES (1)',
                     "SELECT 'it''s pg_advisory_lock(1)' AS a, $x$ $$ set_config(1, 2, 3) $x$ AS \"lastval(\" -- pg_advisory_lock(1)",
                     'CREATE VIEW v AS SELECT pg_try_advisory_lock(1)', 'ALTER TABLE items ALTER price SET DEFAULT 1', 'CREATE SEQUENCE s',
-                    "SELECT nextval('s'), currval('s')", 'CREATE TABLE u (id serial, n int)', 'INSERT INTO u (n) VALUES (lastval())', 'NOTIFY news',
+                    "SELECT nextval('s'), currval('s')", 'CREATE TABLE u (id serial, n int)', 'INSERT INTO u DEFAULT VALUES RETURNING lastval()', 'NOTIFY news',
                     "CREATE FUNCTION set_config(int) RETURNS int LANGUAGE sql AS 'SELECT 1'", 'SELECT public.set_config(1)'):
             node.rows(sql)
         self.assertEqual(node.rows(self.STATE), before)
         self.assertEqual(self.log().count('RESET ROLE'), resets)
-        node.rows('DO $$DECLARE reset int; temp int; BEGIN reset := 1; SET LOCAL app.tenant = 7;'
+        node.rows('DO $$DECLARE reset int; load int; temp int; BEGIN reset := 1; SET LOCAL app.tenant = 7;'
                   ' UPDATE items SET price = CASE WHEN true THEN reset END RETURNING id INTO temp; END$$')
 
     def log(self):
@@ -225,7 +229,14 @@ class Server(Both):
             self.assertIn('$1::text', node.fails('ES_EINVAL', "SELECT $1 = ''", 1))
             self.assertNotIn('::text', node.fails('ES_ERANGE', 'SELECT 1 / 0, $1 AS n', 1))
 
-    def test_so_it_does_after_a_blob_and_in_a_text_that_is_too_long_for_the_cache(self):
+    def test_each_tenant_has_its_own_types(self):
+        node = self.start([(1, 'CREATE SCHEMA a; CREATE SCHEMA b; CREATE TABLE a.t (v int); CREATE TABLE b.t (v text)')])
+        for tenant, error in ('a', 'ES_OK'), ('b', 'ES_EINVAL'), ('a', 'ES_OK'):
+            self.run_all(node, 'BEGIN', f'SET LOCAL search_path = {tenant}')
+            self.assertEqual(node.ask('SELECT v FROM t WHERE v <= $1', 20).error, error)
+            node.rows('ROLLBACK')
+
+    def test_a_number_stays_one_after_a_blob_and_in_a_text_that_is_too_long_for_the_cache(self):
         node, sql = self.start([]), 'SELECT $1 <= $2 AS x'
         node.rows(sql + ', 1', '{blob,<<"a">>}', '{blob,<<"b">>}')
         for text in sql + ', 1', sql + ' ' * 9000:

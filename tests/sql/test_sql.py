@@ -408,7 +408,7 @@ class Sqlite(Both, unittest.TestCase):
         self.assertEqual(node.receive('prepare').error, 'ES_ETIMEOUT')
 
     def test_a_file_that_cannot_be_opened_refuses_the_start(self):
-        self.start([], address=self.address + '/absent.db', refusal='folder must exist')
+        self.start([], address=self.address + '/absent.db', refusal='directory must exist')
 
 
 class Postgres(Both, unittest.TestCase):

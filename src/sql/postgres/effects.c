@@ -8,7 +8,7 @@
 
 #define OUTLASTS " would stay for the connection's next caller: "
 
-static const char error_of_set[] = "SET" OUTLASTS "use SET LOCAL in a transaction, or options= in the URI";
+static const char error_of_set[] = "SET" OUTLASTS "use SET LOCAL in a transaction, or ALTER ROLE";
 static const char error_of_set_config[] =
     "this set_config()" OUTLASTS "pass true as its third argument, in a transaction";
 static const char error_of_temporary[] =
@@ -107,15 +107,17 @@ static void scan_set_config(struct scan *scan, struct esi_sql_lexer lexer)
         scan->effects.leaves_state = error_of_set_config;
 }
 
-/* Returns whether the statement is a SELECT whose columns are all calls of set_config(). */
+/* Returns whether the statement is a SELECT that only sets values or takes locks. */
 static bool statement_only_configures(struct esi_sql_lexer lexer)
 {
+    static const char functions[] = "set_config pg_advisory_xact_lock pg_advisory_xact_lock_shared "
+                                    "pg_try_advisory_xact_lock pg_try_advisory_xact_lock_shared";
     if (!esi_sql_lexer_take(&lexer, "select"))
         return false;
     do {
         while (esi_sql_lexer_take(&lexer, "pg_catalog ."))
             continue;
-        if (!esi_sql_lexer_is_at(&lexer, "set_config"))
+        if (!esi_sql_lexer_is_at(&lexer, functions))
             return false;
         lexer_skip_to(&lexer, ", from");
     } while (esi_sql_lexer_take(&lexer, ","));
@@ -134,6 +136,17 @@ static bool object_is_temporary(struct esi_sql_lexer lexer)
     while (esi_sql_lexer_take(&lexer, "table view sequence function procedure type domain if not exists"))
         continue;
     return esi_sql_lexer_take(&lexer, "pg_temp") && esi_sql_lexer_is_at(&lexer, ".");
+}
+
+/* The lexer is past CREATE. */
+static bool creation_runs_query(struct esi_sql_lexer lexer)
+{
+    while (esi_sql_lexer_take(&lexer, "global local temp temporary unlogged"))
+        continue;
+    if (!esi_sql_lexer_is_at(&lexer, "table materialized"))
+        return false;
+    lexer_skip_to(&lexer, "as");
+    return esi_sql_lexer_is_at(&lexer, "as");
 }
 
 static void scan_creation(struct scan *scan, struct esi_sql_lexer lexer)
@@ -163,7 +176,7 @@ static void scan_command(struct scan *scan, struct esi_sql_lexer lexer)
         scan_note_only_state(scan, "RESET" OUTLASTS "use SET LOCAL ... TO DEFAULT in a transaction");
     } else if (esi_sql_token_is_among(command, "listen")) {
         scan_note_only_state(scan, "LISTEN" OUTLASTS "open a connection of your own with libpq");
-    } else if (esi_sql_token_is_among(command, "load")) {
+    } else if (esi_sql_token_is_among(command, "load") && lexer.token.kind == ESI_SQL_TOKEN_STRING) {
         scan_note_only_state(scan, "LOAD" OUTLASTS "set session_preload_libraries for the role");
     } else if (esi_sql_token_is_among(command, "prepare") && !esi_sql_lexer_is_at(&lexer, "transaction")) {
         scan_note_only_state(scan, "PREPARE" OUTLASTS "pass the statement itself, with its parameters");
@@ -179,6 +192,7 @@ static void scan_command(struct scan *scan, struct esi_sql_lexer lexer)
         scan->effects.changes_schema = true;
     } else if (esi_sql_token_is_among(command, "create")) {
         scan->effects.changes_meaning = true; /* the new object may hide another */
+        scan->is_definition = !creation_runs_query(lexer);
     }
 }
 
@@ -207,10 +221,10 @@ static void scan_name(struct scan *scan, struct esi_sql_token before, struct esi
     if (esi_sql_token_is_among(token, "create")) {
         scan_creation(scan, lexer);
     } else if (esi_sql_token_is_among(token, "into")) {
-        if (esi_sql_token_is_among(before, "insert merge"))
-            scan->has_own_sequence = true;
-        else
+        if (!esi_sql_token_is_among(before, "insert merge"))
             scan_creation(scan, lexer);
+    } else if (esi_sql_token_is_among(token, "returning")) {
+        scan->has_own_sequence = true;
     } else if (scan->is_definition) {
         return;
     } else if (esi_sql_token_is_among(token, "update")) {
@@ -260,13 +274,32 @@ static void scan_statements(struct scan *scan, struct esi_sql_lexer lexer, const
     }
 }
 
+static struct esi_sql_lexer lexer_of_string(struct esi_sql_token string)
+{
+    return esi_sql_lexer_of(string.text, string.length, ESI_SQL_OF_POSTGRES);
+}
+
+/* Scans the string with which each EXECUTE of a block begins its statement. */
+static void scan_dynamic_statements(struct scan *scan, struct esi_sql_lexer lexer)
+{
+    for (; lexer.token.kind != ESI_SQL_TOKEN_END; esi_sql_lexer_advance(&lexer)) {
+        if (!esi_sql_lexer_take(&lexer, "execute"))
+            continue;
+        while (esi_sql_lexer_take(&lexer, "format concat ("))
+            continue;
+        if (lexer.token.kind == ESI_SQL_TOKEN_STRING)
+            scan_statements(scan, lexer_of_string(lexer.token), ";");
+    }
+}
+
 /* The lexer is past DO. A block can build any statement as a string, and can use the state that it sets. */
 static void scan_block(struct scan *scan, struct esi_sql_lexer lexer)
 {
     for (; lexer.token.kind != ESI_SQL_TOKEN_END; esi_sql_lexer_advance(&lexer)) {
-        if (lexer.token.kind == ESI_SQL_TOKEN_STRING)
-            scan_statements(scan, esi_sql_lexer_of(lexer.token.text, lexer.token.length, lexer.dialect),
-                            "; begin then else loop");
+        if (lexer.token.kind != ESI_SQL_TOKEN_STRING)
+            continue;
+        scan_statements(scan, lexer_of_string(lexer.token), "; begin then else loop");
+        scan_dynamic_statements(scan, lexer_of_string(lexer.token));
     }
     scan->effects.needs_transaction = NULL;
     scan->effects.may_leave_state = true;
@@ -282,8 +315,9 @@ struct esi_sql_effects esi_pq_effects_of(const char *sql, const char *const *par
         scan_block(&scan, lexer);
     else
         scan_statements(&scan, lexer, NULL);
-    if (scan.effects.leaves_state && statement_only_configures(lexer))
-        scan.effects.needs_transaction = scan.effects.leaves_state;
+    if (statement_only_configures(lexer))
+        scan.effects.needs_transaction =
+            scan.effects.leaves_state ?: "this setting or lock would end with its statement: run BEGIN first";
     return scan.effects;
 }
 

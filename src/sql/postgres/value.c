@@ -204,7 +204,7 @@ bool esi_pq_parameter_is_safe_as(const struct esi_pq_parameters *p, int index, O
     case ESI_PQ_FLOAT4:
         return false;
     case ESI_PQ_FLOAT8:
-        return value->type == ESI_SQL_FLOAT;
+        return value->type == ESI_SQL_FLOAT && !may_write; /* it loses digits on the way to NUMERIC */
     case ESI_PQ_NUMERIC:
         return value->type == ESI_SQL_DECIMAL || value->type == ESI_SQL_INTEGER;
     case ESI_PQ_DATE:
