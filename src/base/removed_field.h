@@ -7,6 +7,7 @@
 #ifndef BASE_REMOVED_FIELD_H
 #define BASE_REMOVED_FIELD_H
 
-#define ESI_REMOVED_FIELD "the code sets a field that Engset no longer has: compile it again"
+#define ESI_COMPILE_AGAIN "compile it again" /* ends each error about an obsolete binary */
+#define ESI_REMOVED_FIELD "the code sets a field that Engset no longer has: " ESI_COMPILE_AGAIN
 
 #endif

@@ -90,6 +90,17 @@ class Removed(nodes.NodeCase):
     def test_a_new_version_replaces_a_known_good_one_that_needs_a_deleted_symbol(self):
         self.check_recovery(next(iter(SYMBOLS)), [])
 
+    def test_an_earlier_good_version_does_not_replace_such_a_version(self):
+        self.add_version(1, self.release)
+        self.add_version(2, self.release, next(iter(SYMBOLS)))
+        self.use(self.release)
+        node = self.run_release('app', '--name', 'app', version=1)
+        self.engset('upgrade', 'app', 2)
+        self.engset('promote', 'app')
+        self.assertEqual(node.stop(signal.SIGTERM), 0, self.log())
+        self.use(TODAY)
+        self.assertRegex(self.engset('run', 'app', status=1), f'version 2.*{REMEDY}; --version can name another version')
+
     def test_other_deleted_fields_are_ignored_also_by_the_plan(self):
         self.run_program(0, *IGNORED)
         self.add_version(1, self.release, *IGNORED)

@@ -1,4 +1,5 @@
 /* module.c - loads, retires and unloads the module and the libraries of a version. */
+#include "base/removed_field.h"
 #include "upgrade/load/module.h"
 
 #include <dlfcn.h>
@@ -133,7 +134,8 @@ static es_err module_explain(const char *name, const char *path)
                        name, (int)strspn(needed, "0123456789."), needed, ES_VERSION_MAJOR, ES_VERSION_MINOR);
     }
     if (strstr(cause, released_symbol))
-        return es_fail(ES_EINVAL, "%s was compiled for an older Engset (%s): compile it again", name, cause);
+        return es_fail(ES_EINVAL, "%s was compiled for an older Engset (%s): " ESI_COMPILE_AGAIN, name,
+                       cause);
     /* The loader takes back the space for static thread-locals only from the object that it has loaded
      * last. */
     const char *advice =
@@ -152,7 +154,7 @@ static es_err module_check_soname(const struct esi_copy *copy)
     snprintf(own, sizeof own, "%s%d", prefix, ESI_SOVERSION);
     if (!esi_needed_find(copy->fd, prefix, needed) || strcmp(needed, own) == 0)
         return ES_OK;
-    return es_fail(ES_EINVAL, "%s was compiled for %s, and this node has %s: compile it again", copy->name,
+    return es_fail(ES_EINVAL, "%s was compiled for %s, and this node has %s: " ESI_COMPILE_AGAIN, copy->name,
                    needed, own);
 }
 
