@@ -202,8 +202,12 @@ static bool several_attempt(struct esi_bindings *bindings, void *context)
         if (!esi_match_decide(several->terms[i], several->patterns[i], bindings))
             return false;
     }
-    if (several->binds)
+    if (several->binds) {
         esi_bindings_commit(bindings);
+        return true;
+    }
+    for (const struct esi_binding *binding = bindings->first; binding < bindings->next; binding++)
+        (void)*(const volatile char *)binding->variable;
     return true;
 }
 

@@ -7,7 +7,8 @@
 /* Returns whether `term` matches, and appends the new values of the variables to `bindings`. Any thread. */
 bool esi_match_decide(uint64_t term, uint64_t pattern, struct esi_bindings *bindings);
 
-/* Returns whether `term` matches, and writes no variable. Any thread. */
+/* Returns whether `term` matches, and writes no variable. It reads them, so an invalid pointer faults before the
+ * caller acts on the result. Any thread. */
 bool esi_match_test(uint64_t term, uint64_t pattern);
 
 /* As esi_match_any() for two terms and their patterns: binds the variables only if both match. Any thread. */
