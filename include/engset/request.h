@@ -94,7 +94,7 @@ ES_API es_err es_requests_wait(es_requests *set, int64_t timeout_ms, bool is_del
  * atoms, the caller ends with {badarg, multi_call}. In a thread that is not a process the result is
  * es_none(). Source: gen_server:multi_call/4. */
 #define es_multi_call(nodes, name, request, timeout_ms) \
-    ESI_WATCHED(esi_multi_call)(esi_lend(ES_T(nodes)), (name), esi_lend(ES_T(request)), (timeout_ms))
+    ESI_MUST_USE(esi_multi_call, esi_lend(ES_T(nodes)), (name), esi_lend(ES_T(request)), (timeout_ms))
 #endif
 
 ES_END_DECLS

@@ -57,6 +57,7 @@ ES_API ES_CHECKED es_term esi_task_each(es_term list, es_term (*function)(es_ter
  * until es_drop(). If the task crashed, the caller exits with the task's reason. If the task is late, the
  * caller exits with `timeout`, and a linked task ends with it. Source: Task.await/2. */
 ES_API ES_CHECKED es_term es_task_await(es_task task, int64_t timeout_ms);
+#define es_task_await(task, timeout_ms) ESI_MUST_USE(es_task_await, task, timeout_ms)
 
 /* As es_task_await(), but returns failures:
  *   ES_OK       `*out` is the result, which the caller owns until es_drop()
@@ -90,7 +91,7 @@ ES_API es_err es_task_shutdown(es_task task, int64_t timeout_ms, es_term *out);
  * system_limit}. If `list` is not a list, the caller ends with {badarg, task_each}. In a thread that is not a
  * process the result is es_none(). Source: Task.async_stream/3. */
 #define es_task_each(list, function, options) \
-    ESI_WATCHED(esi_task_each)(esi_lend(ES_T(list)), (function), (options))
+    ESI_MUST_USE(esi_task_each, esi_lend(ES_T(list)), (function), (options))
 #endif
 
 /* Checks whether `message`, from a server's info callback or a receive, is the result of `task`. ES_OK and
