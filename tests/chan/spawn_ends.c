@@ -91,12 +91,6 @@ static void sends_three(es_chan_out(int) out)
         es_chan_send(out, 1);
 }
 
-static void sends_by_alt(es_chan_out(int) out)
-{
-    es_alt
-        es_alt_send(out, &(int){1}) EXPECT(es_alt_error() == ES_ECLOSED);
-}
-
 static void sends_when_told(es_chan_out(int) out)
 {
     EXPECT(got(go));
@@ -110,20 +104,6 @@ static int sum_of(ints c)
     for (int x; es_chan_recv(c, &x) == ES_OK;)
         sum += x;
     return sum;
-}
-
-STORY(a_send_that_fails_for_the_end_of_another_sender_is_logged_once, "")
-{
-    warnings = 0;
-    for (int round = 1; round <= 3; round++) {
-        ints c = es_chan_new(int, 100);
-        wait_for_end(es_spawn(sends_three, es_out(c)));
-        if (round == 3)
-            es_chan_close(es_in(c));
-        for (int i = 0; i < 2; i++)
-            wait_for_end(es_spawn(round == 2 ? sends_by_alt : sends_three, es_out(c)));
-        EXPECT(warnings == round);
-    }
 }
 
 static void takes_a_turn(es_chan_out(int) out)
@@ -184,10 +164,10 @@ STORY(without_senders_it_closes_at_once_and_without_sharing_it_is_refused, "")
 {
     ints c = es_chan_new(int, 1);
     es_ref monitor;
-    warnings = 0;
     es_chan_share(c);
-    EXPECT(es_chan_close_after_senders(c) == ES_OK && sum_of(c) == 0 && es_chan_send(c, 1) == ES_ECLOSED &&
-           warnings == 1);
+    EXPECT(es_chan_close_after_senders(c) == ES_OK && sum_of(c) == 0);
+    es_spawn_monitor(&monitor, sends_three, es_out(c));
+    EXPECT(got_down(monitor, ES_ANY, es_am_not_owner));
     es_spawn_monitor(&monitor, leaves_an_unshared_end);
     EXPECT(got_down(monitor, ES_ANY, ES_TUPLE(es_am_badarg, ES_ANY)));
 }

@@ -65,27 +65,22 @@ class Command(InFolder):
 
 
 class OddForms(InFolder):
-    """Released versions take each of these command lines in this way."""
-
     def expect(self, status: int, rows: dict[str, str]) -> None:
         for line, text in rows.items():
             with self.subTest(line):
                 self.assertIn(text, ''.join(self.engset(status, *shlex.split(line))))
 
-    def test_certs_contract_and_new_take_the_forms_of_getopt(self) -> None:
+    def test_certs_contract_and_new_take_odd_names_and_no_abbreviation(self) -> None:
         for name in 'a', '-', '--dot':
             (self.folder / name).write_text(CONTRACT)
-        self.expect(0, {'contract a --c': '3 states', 'contract --check -': '3 states', 'contract --check -- --dot': '3 states',
-                        'certs --h --nothing': 'Usage', 'new --t tcp b': 'connection.c', 'new c --template= --temp=tcp --': 'connection.c'})
+        self.expect(0, {'contract a --check': '3 states', 'contract --check -': '3 states', 'contract --check -- --dot': '3 states',
+                        'new --template tcp b': 'connection.c', 'new c --template=tcp --': 'connection.c'})
         self.expect(1, {'contract -ox a': 'write x/a.h', 'contract a -o=x': 'write =x/a.h', 'contract -o -- a': 'write --/a.h',
-                        'contract -o --help a': 'write --help/a.h', 'certs a@b --f=x/y=z --d 0 --days 1x': 'directory x/y=z:'})
-        self.expect(2, {'contract --e a': '--elixir', 'contract --dot= a': '--dot', 'contract --o x a': '--o', 'new d --=tcp': 'option',
-                        'certs --help=x': '--help', 'certs a@b --days': '--days'})
-        self.environment['POSIXLY_CORRECT'] = '1'
-        self.assertEqual(self.engset(0, 'contract', '--check', 'a', '--dot')[0].count('3 states'), 2)
+                        'contract -o --help a': 'write --help/a.h'})
+        self.expect(2, {'contract a --c': 'no option --c', 'certs --h': 'no option --h', 'new --t tcp d': 'no option --t',
+                        'contract --dot= a': '--dot', 'new d --=tcp': 'option', 'certs --help=x': '--help', 'certs a@b --days': '--days'})
 
     def test_the_subcommands_of_a_release_take_any_value_and_no_abbreviation(self) -> None:
-        self.environment['POSIXLY_CORRECT'] = '1'
         for options in "--extra ''", '--extra --', '--extra --help', '--extra==', '--timeout=1e1', "--key ' +0x2'", '--again --again':
             self.expect(2, {f'upgrade a {options}': 'needs NODE VERSION'})
         self.expect(2, {'purge --k': 'no option --k', 'upgrade --extra=': 'needs a value', 'upgrade --timeout never': 'needs a number'})

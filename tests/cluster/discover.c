@@ -42,6 +42,9 @@ REAL_STORY(names_are_read_from_a_file_however_it_was_saved, 1, "")
     write_file(path, "\xef\xbb\xbf"); /* an empty file of such an editor */
     names[0] = 0;
     EXPECT(esi_names_in_file(path, collect, names) == ES_OK && !names[0]);
+    write_file(path, "\xff\xfe");
+    EXPECT(esi_names_in_file(path, collect, names) == ES_ESYNTAX);
+    EXPECT(strstr(es_last_detail(), "is UTF-16"));
     unlink(path);
     EXPECT(esi_names_in_file(path, collect, names) != ES_OK);
 }

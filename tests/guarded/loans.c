@@ -59,20 +59,18 @@ static APART void take(es_literal pattern)
     sink = 0;
 }
 
-static APART void rejected_by_a_guard(void)
+/* A false guard. Its clause binds nothing, but the guard itself has seen the term. */
+static bool keeps(es_term seen)
 {
-    es_receive {
-        es_case_when(&term, ten == 0) {
-        }
-        es_case(ES_TUPLE(add, &number)) {
-        }
-    }
+    term = seen;
+    return ten == 0;
 }
 
-static APART void bound_by_a_failed_match(void)
+static APART void kept_by_a_false_guard(void)
 {
+    es_term seen;
     es_receive {
-        es_case(ES_TUPLE(&term, other)) {
+        es_case_when(ES_TUPLE(&seen, add), keeps(seen)) {
         }
         es_case(ES_ANY) {
         }
@@ -81,8 +79,9 @@ static APART void bound_by_a_failed_match(void)
 
 static APART void left_in_the_mailbox(void)
 {
+    es_term seen;
     es_receive {
-        es_case_when(&term, es_is_tuple(term) && ten == 0) {
+        es_case_when(&seen, es_is_tuple(seen) && keeps(seen)) {
         }
         es_after(0) {
         }
@@ -234,8 +233,7 @@ BUG(shared_binary, "use after free", post(ES_TUPLE(add, es_bytes(long_text, 1000
 BUG(segment, "STALE", post(ES_TUPLE(add, "text")); TAKE(ES_TUPLE(add, ES_BINARY("t", ES_REST(&bytes)))); use_bytes())
 BUG(pattern_from_elsewhere, "STALE.*freed by process[^|]* at take[^|]*called by pattern_from", post(ES_TUPLE(add, "text")); take(ES_TUPLE(add, &bytes)); use_bytes())
 BUG(binder_from_elsewhere, "STALE", post(ES_TUPLE(add, 1)); take(ES_T(&term)); use_term())
-BUG(guard, "STALE", post(ES_TUPLE(add, 1)); rejected_by_a_guard(); use_term())
-BUG(failed_match, "STALE", post(ES_TUPLE(ES_TUPLE(1), add)); bound_by_a_failed_match(); use_term())
+BUG(guard, "STALE", post(ES_TUPLE(ES_TUPLE(1), add)); kept_by_a_false_guard(); use_term())
 BUG(earlier_receive, "STALE", post(ES_TUPLE(add, 1)); left_in_the_mailbox(); TAKE(ES_TUPLE(add, &number)); use_term())
 BUG(earlier_receive_of_a_second, "STALE", post(ES_T(done)); post(ES_TUPLE(add, 1)); left_in_the_mailbox(); TAKE(ES_TUPLE(add, &number)); TAKE(done); use_term())
 BUG(jump, "STALE", post(ES_TUPLE(add, 1)); left_by_a_jump(); use_term())

@@ -39,7 +39,7 @@ static void cleanup_any(es_http *request)
     EXPECT(got(go));
     es_defer(cleanup_slowly, NULL);
     es_defer(cleanup_receives, NULL);
-    es_http_respond(request, 201, NULL, "secret");
+    es_http_respond(request, 201, NULL, "");
     es_exit(es_am_shutdown);
 }
 
@@ -226,7 +226,7 @@ static void expect_cleanup_stopped_between(int64_t early_ms, int64_t late_ms)
 
 /* ---- cleanup ---- */
 
-SIMULATED_STORY(the_response_follows_the_cleanup_and_is_not_in_the_exit_reason, "")
+SIMULATED_STORY(the_response_follows_the_cleanup_of_an_exit, "")
 {
     site_start(&web);
     const int fd = ask(GET("/cleanup"));
@@ -238,7 +238,7 @@ SIMULATED_STORY(the_response_follows_the_cleanup_and_is_not_in_the_exit_reason, 
     EXPECT_TEXT(hear(fd, 2 * SECOND), "");
     EXPECT_INT(hear_status(fd, 2 * SECOND), 201);
     EXPECT(got(cleaned));
-    EXPECT(got_down(monitor, handler, ES_TUPLE(es_am_shutdown, responded)));
+    EXPECT(got_down(monitor, handler, es_am_shutdown));
 }
 
 SIMULATED_STORY(a_cleanup_has_a_time_limit_with_and_without_a_client, "")

@@ -107,8 +107,7 @@ static int64_t responds_and_exits(es_http *request)
 SIMULATED_STORY(an_error_is_sent_even_if_the_code_after_it_exits, "")
 {
     site_start(&web);
-    EXPECT_INT(hear_status(ask_for(responds_and_exits, GET("/?cleanup")), SECOND), 409);
-    EXPECT(got(ES_TUPLE(cleaned, 409)));
+    EXPECT_INT(hear_status(ask_for(responds_and_exits, GET("/")), SECOND), 409);
 }
 
 static int64_t responds_and_crashes(es_http *request)

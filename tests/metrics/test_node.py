@@ -48,7 +48,7 @@ class Node(Shop):
                     'order_bytes_bucket{le="10"}': 2, 'engset_metric_dropped_total': 1}
         values = self.values()
         self.assertEqual({name: values.get(name) for name in expected}, expected)
-        self.soon(lambda: re.search('order_bytes is refused.*other bounds', self.log()))
+        self.soon(lambda: re.search('order_bytes is rejected.*other bounds', self.log()))
 
     def test_the_runtime_counts_what_a_process_does(self):
         before = self.values()

@@ -138,7 +138,7 @@ class ByPid(unittest.TestCase):
         watcher = self.watch(node)
         for text, name, arguments in (('has no query', 'other', {}),
                                       ('must be a text', 'kill', {'process': 'idle', 'reason': 1}),
-                                      ('not called query', 'overview', {'query': 'stop'}),
+                                      ('not be named query', 'overview', {'query': 'stop'}),
                                       ('1 MiB', 'send', {'term': 'a' * 2 ** 20}),
                                       ('no process', 'process', {'process': '<0.268435455.0>'}),
                                       ('no process', 'process', {'process': 'é' * 300})):

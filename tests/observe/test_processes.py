@@ -68,7 +68,7 @@ class Processes(unittest.TestCase):
         settled('process', lambda p: p['monitored_by'] == ['owner ' + owner['pid']], process='sleeper')
         self.assertEqual([d['description'] for d in owner['descriptors']], ['/dev/null'])
         self.assertEqual([owner['memory'][kind] // 100000 for kind in ('messages', 'allocated', 'binaries')], [0, 1, 2])
-        kinds = ('loans', 'registries', 'groups', 'timers', 'aliases', 'channels', 'resources', 'malloc', 'monitors', 'links')
+        kinds = ('loans', 'registries', 'timers', 'aliases', 'channels', 'resources', 'monitors', 'links')
         self.assertEqual([kind for kind in kinds if owner['memory'][kind]], ['resources', 'monitors', 'links'])
         self.assertEqual(sum(owner['memory'].values()), owner['memory_bytes'])
 

@@ -156,7 +156,7 @@ REAL_STORY(what_is_no_pem_is_refused_by_its_form, 1, "")
 {
     es_tls_options server = {.certificate_file = in_form("utf16", "server.pem"),
                              .key_file = in_folder("server.key")};
-    EXPECT(is_refused(server, "utf16-server.pem: it is UTF-16: save it as UTF-8"));
+    EXPECT(is_refused(server, "utf16-server.pem: it is UTF-16, or no text: save it as UTF-8"));
     server.certificate_file = in_form("der", "server.pem");
     EXPECT(is_refused(server, "der-server.pem: it is DER or PKCS #12"));
     server.certificate_file = in_form("empty", "server.pem");

@@ -190,35 +190,6 @@ SHORT_STORY(a_command_gets_in_after_an_earlier_one_with_its_name_has_spent_the_q
     }
 }
 
-static bool is_admitted(const char *prefix, int number)
-{
-    char name[64];
-    snprintf(name, sizeof name, "%s%d@127.0.0.1", prefix, number);
-    const int fd = meet_with(name, "secret", PLAIN_FLAGS);
-    EXPECT(fd >= 0);
-    const bool is_closed = is_closed_within(fd, 100);
-    es_close(fd);
-    return !is_closed;
-}
-
-SHORT_STORY(old_commands_leave_the_end_of_the_atom_table_to_others)
-{
-    static int pid = 1000; /* the atoms outlast a world */
-    const int first = pid;
-    join();
-    const uint32_t reserve = esi_atom_count() / 99;
-    EXPECT(reserve >= 3);
-    esi_atom_set_limit(esi_atom_count() + reserve + 3);
-    while (pid < first + 10 && is_admitted("engset_", pid))
-        pid++;
-    EXPECT(times_logged("use a later command, or give --name") == 1);
-    EXPECT(pid >= first + 2);
-    EXPECT(is_admitted("engset_", first));
-    EXPECT(is_admitted("engset_command_", pid));
-    EXPECT(is_admitted("member_", pid));
-    esi_atom_set_limit(ESI_ATOM_LIMIT_DEFAULT);
-}
-
 int main(void)
 {
     be_quiet();

@@ -32,7 +32,7 @@ static void post_digit(int digit)
 
 static es_term token_get(void)
 {
-    return es_tuple_get(internal(RECEIVER, ES_T(open_tag)), 1);
+    return es_tuple_get(internal(RECEIVER, ES_TUPLE(open_tag, SENDER)), 1);
 }
 
 static es_term step_get(es_term applied, es_term closed)

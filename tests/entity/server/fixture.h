@@ -254,10 +254,10 @@ static inline int64_t stored_balance(es_term entity)
 
 static inline void caller_main(es_term start)
 {
-    es_term answer = es_nil();
+    es_term answer;
     const es_term request = es_tuple_get(start, 1);
     const es_err error = es_try_call(es_tuple_get(start, 0), request, ES_INFINITY, &answer);
-    es_send(tester, ES_TUPLE(answered, request, (int)error, answer));
+    es_send(tester, ES_TUPLE(answered, request, (int)error, es_is_none(answer) ? es_nil() : answer));
 }
 
 #define call_begin(request)                es_spawn(caller_main, ES_TUPLE(ONE, request))

@@ -275,32 +275,6 @@ SIMULATED_CLUSTER_STORY(an_idle_client_lists_while_the_listed_nodes_end)
     expect_failure((es_listing){.service = "notes"}, ES_ETIMEOUT, "no listed node");
 }
 
-static void old_host_main(void)
-{
-    es_term from;
-    for (;;)
-        es_receive
-            es_case_call(from, ES_ANY)
-                es_reply_to(from, ES_TUPLE(not_done, "the request must be {call, Key, Request, Timeout}"));
-}
-
-static void becomes_old(void)
-{
-    es_must(es_unregister(host));
-    es_must(es_register(host, es_spawn(old_host_main)));
-}
-
-SIMULATED_CLUSTER_STORY(a_client_passes_older_nodes_and_names_them_if_all_are)
-{
-    es_listing listing = {.service = "notes"};
-    cluster_start(FEW);
-    on(1, becomes_old);
-    on(2, becomes_old);
-    EXPECT_INT(walk(&listing, 0), FEW);
-    on(3, becomes_old);
-    expect_failure((es_listing){.service = "notes"}, ES_EPROTO, "an Engset that cannot list");
-}
-
 SIMULATED_CLUSTER_STORY(a_node_with_a_sensitive_entity_sends_no_rows)
 {
     int hiding_count = 0;

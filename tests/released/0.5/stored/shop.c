@@ -80,8 +80,8 @@ ES_MAIN(args)
     es_must(es_application_set_env("shop", database, args.values[2]));
     es_must(es_application_start("shop", ES_START_TEMPORARY, ES_INFINITY, NULL));
     if (is_writing) {
-        es_call(ES_ENTITY("accounts", 1), fill, ES_INFINITY);
-        es_call(ES_ENTITY("accounts", gold), leave, ES_INFINITY);
+        es_drop(es_call(ES_ENTITY("accounts", 1), fill, ES_INFINITY));
+        es_drop(es_call(ES_ENTITY("accounts", gold), leave, ES_INFINITY));
     }
     await_state(ES_ENTITY("accounts", ES_TUPLE(gold, 2)), is_writing ? 1 : 123, false);
     await_state(ES_ENTITY("accounts", "heir"), is_writing ? 0 : 7, false);
