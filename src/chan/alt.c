@@ -501,7 +501,7 @@ static __attribute__((noinline)) void alt_choose(struct esi_alt *alt, uintptr_t 
         esi_misuse_badarg(self, "alt", "es_alt_send() on a channel of given objects. Use es_chan_give()");
     if (alt->error == ES_ECLOSED && chosen->kind == ESI_GUARD_SEND)
         esi_misuse_check_late_sender(self, esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan),
-                                     NULL);
+                                     (struct esi_payload){0}, NULL);
     if (alt->error == ES_ECLOSED && chosen->kind <= ESI_GUARD_SEND)
         esi_misuse_explain_closed(self, esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan),
                                   end_of_guard(chosen));

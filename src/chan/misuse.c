@@ -26,7 +26,7 @@ static bool chan_remembers(const struct esi_chan *chan, uint16_t generation)
 }
 
 void esi_misuse_check_late_sender(struct esi_process *self, struct esi_chan *chan, uint16_t generation,
-                                  void *object)
+                                  struct esi_payload payload, void *value)
 {
     char name[96];
     esi_spin_lock(&chan->lock);
@@ -35,8 +35,7 @@ void esi_misuse_check_late_sender(struct esi_process *self, struct esi_chan *cha
     esi_chan_unlock(chan);
     if (!is_late)
         return;
-    if (object)
-        esi_payload_free((struct esi_payload){.kind = &esi_payload_object}, object);
+    esi_payload_free(payload, value);
     esi_print_whom(name, sizeof name, esi_from_local_pid(self->id));
     esi_log(ESI_LOG_WARNING, "%s exits with not_owner: its channel was closed %s", name,
             was_shared ? "after its last sender. Start each sender with es_out() of the channel, between "

@@ -10,9 +10,9 @@
 ES_NORETURN void esi_misuse_not_owner(struct esi_process *self, int end);
 
 /* `self` has sent, and found the channel of `generation` closed. If the exit of another sender was the cause, frees the
- * given value at `object`, which may be NULL, and ends `self` with not_owner. */
+ * `payload` of `value`, and ends `self` with not_owner. */
 void esi_misuse_check_late_sender(struct esi_process *self, struct esi_chan *chan, uint16_t generation,
-                                  void *object);
+                                  struct esi_payload payload, void *value);
 
 /* `self` has used `end`, and found the channel of `generation` closed. If the exit of another user of that
  * end was the cause, logs this once. The process goes on. */

@@ -16,7 +16,7 @@ static inline bool esi_pq_has_all_results(const struct esi_pq_session *session)
         return PQpipelineStatus(session->connection) == PQ_PIPELINE_OFF;
     if (PQresultStatus(session->result) != PGRES_PIPELINE_SYNC)
         return false;
-    PQexitPipelineMode(session->connection); /* it fails only while results are pending */
+    (void)PQexitPipelineMode(session->connection); /* it fails only while results are pending */
     return true;
 }
 
