@@ -319,18 +319,18 @@ static void both_keys_count(void)
 static void set_up_charge(void)
 {
     set_up_start();
-    esi_memory_charge(holder_pid.id, ESI_CHARGE_TIMERS, 100);
+    esi_memory_charge(holder_pid.id, ESI_CHARGE_ALIASES, 100);
 }
 
 static void charges_and_credits(void)
 {
-    esi_memory_charge(holder_pid.id, ESI_CHARGE_TIMERS, 10);
-    esi_memory_credit(holder_pid.id, ESI_CHARGE_TIMERS, 3);
+    esi_memory_charge(holder_pid.id, ESI_CHARGE_ALIASES, 10);
+    esi_memory_credit(holder_pid.id, ESI_CHARGE_ALIASES, 3);
 }
 
 static void each_charge_counts(void)
 {
-    explore_expect(esi_charged_bytes(holder_pid.id, ESI_CHARGE_TIMERS) == 114);
+    explore_expect(esi_charged_bytes(holder_pid.id, ESI_CHARGE_ALIASES) == 114);
 }
 
 static const struct explore_script scripts[] = {

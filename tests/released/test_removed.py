@@ -80,7 +80,9 @@ class Removed(nodes.NodeCase):
         self.use(TODAY)
         self.assertRegex(self.engset('run', 'app', status=1), f'{REMEDY}; --version can name another version')
         self.add_version(2, TODAY, packages=packages)
-        self.assertEqual(self.run_release('app', '--name', 'app', version=2).stop(signal.SIGTERM), 0, self.log())
+        node = self.run_release('app', '--name', 'app', version=2)
+        node.soon(lambda: 'good 2' in (self.home / 'app/record').read_text())
+        self.assertEqual(node.stop(signal.SIGTERM), 0, self.log())
         self.run_release('app', '--name', 'app')
         self.assertRegex(self.engset('status', 'app'), 'running version 2 .* known good version is 2')
 

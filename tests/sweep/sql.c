@@ -99,7 +99,7 @@ SWEEP(esi_sql_to_json, MAY_END)
     const char *json =
         TRY(es_sql_to_json(ES_LIST(ES_SQL_NULL, ES_SQL_DECIMAL("1e1"), ES_SQL_BLOB("a"), ES_SQL_TIME(0),
                                    ES_SQL_JSON("{}"), ES_MAP(es_am_ok, ES_BINARY("a", "\xff")))));
-    EXPECT_TEXT(json, "[null,10,\"YQ==\",\"1970-01-01T00:00:00Z\",{},{\"ok\":\"a\xef\xbf\xbd\"}]");
+    EXPECT_TEXT(json, "[null,10,\"YQ==\",\"1970-01-01T00:00:00Z\",{},{\"ok\":\"a\\ufffd\"}]");
 }
 
 int main(int argc, char **argv)

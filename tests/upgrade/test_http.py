@@ -49,7 +49,7 @@ class Case(Node):
         return f'version {number} is known good' in self.log()
 
     def outlast_trial(self, work):
-        self.soon(lambda: work() and int(re.search(r'since (\d+) s', self.do('status'))[1]) > 2 * TRIAL_S)
+        self.soon(lambda: work() and int(re.search(r'running version \S+ for (\d+) s', self.do('status'))[1]) > 2 * TRIAL_S)
 
 
 class Verdict(Case):
