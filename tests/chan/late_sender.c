@@ -76,13 +76,14 @@ static void has_late_senders(void)
     expect_each_send_ends_with(ES_T(es_am_not_owner));
 }
 
-SIMULATED_STORY(a_late_sender_leaves_no_value_behind, "CHN-17")
+static void runs_late_senders(void)
 {
     EXPECT(process_ends_with(es_am_normal, has_late_senders));
-    let_all_come_to_rest();
-    const struct leftovers before = leftovers_now();
-    EXPECT(process_ends_with(es_am_normal, has_late_senders));
-    EXPECT_NO_LEFTOVERS(before);
+}
+
+SIMULATED_STORY(a_late_sender_leaves_no_value_behind, "CHN-17")
+{
+    EXPECT_LEAVES_NOTHING(runs_late_senders);
 }
 
 LOGGED_STORY(the_mistake_is_found_also_after_the_receiver_has_left)

@@ -145,6 +145,16 @@ SIMULATED_STORY(an_error_stays_and_its_transactions_are_rolled_back_without_a_lo
     EXPECT_INT(row_count(), 0);
 }
 
+SIMULATED_STORY(a_success_that_becomes_500_after_a_failed_commit_is_logged, "")
+{
+    start();
+    error_count = 0;
+    es_must(es_log_add_handler("test", ES_LOG_ERROR, log_count_error, NULL));
+    EXPECT_INT(status_of(WRONG_WRITE "200,COMMIT"), 500);
+    es_sleep(SECOND);
+    EXPECT_INT(error_count, 1);
+}
+
 SIMULATED_STORY(a_stream_is_complete_only_if_its_transaction_has_ended, "")
 {
     start();

@@ -299,7 +299,7 @@ class Both:
     def test_a_migration_cannot_commit_a_part_of_itself(self):
         for sql in f'{RAISE}; COMMIT', f'BEGIN; {RAISE}; COMMIT;', f'{RAISE}; END; BEGIN; {RAISE}', f'{RAISE}; ROLLBACK', f'ROLLBACK; {RAISE}':
             self.start([(1, ITEMS), (2, sql)], refusal='remove COMMIT')
-        self.assertEqual(self.start([(1, ITEMS), (2, f'SAVEPOINT s; {RAISE}; ROLLBACK TO s; RELEASE s')]).price(), 0)
+        self.assertEqual(self.start([(1, ITEMS), (2, f'SAVEPOINT s; {RAISE}; ROLLBACK TO s; {RAISE}; ROLLBACK TRANSACTION TO s; RELEASE s')]).price(), 0)
 
     def test_an_upgrade_runs_the_new_migrations_and_one_that_fails_leaves_the_database_running(self):
         node = self.start()

@@ -61,6 +61,11 @@ TEST(test_a_varint_has_up_to_64_bits)
     assert_int_equal(es_unpack(BYTES("\x81\0"), ES_UINT(ES_VARINT, 1)), ES_EPROTO);
 }
 
+TEST(test_a_float_can_be_skipped)
+{
+    assert_int_equal(es_unpack(BYTES("\x3f\x80\0\0"), ES_FLOAT(32, ES_ANY)), 4);
+}
+
 TEST(test_pack_rejects_bytes_that_it_would_overwrite)
 {
     char buffer[9] = "abcdefgh";
