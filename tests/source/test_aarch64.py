@@ -93,6 +93,7 @@ def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, 
     """What is wrong with the tests of tests/guarded. It follows bugs(), whose library it uses."""
     runtime, library = folder / 'libengset-lower.so', folder / 'libengset-guarded.so'
     status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, '-fPIC', '-shared', '-pthread', '-Wl,-Bsymbolic-functions,-z,now',
+                                   f'-Wl,--version-script={root}/src/guarded/unversioned.map',
                                    *source_tree.sources(root, 'src/guarded', endings=('.c',)), root / 'src/platform/dso.c',
                                    root / 'src/platform/imports.c', root / 'src/platform/spin.c', runtime, '-o', library)
     if status:
