@@ -328,7 +328,7 @@ ES_SERVICE(framing, ES_START(framer), .nodes = ES_NODES("a@b"));
 
 void tasks(es_pid *worker, es_term *out)
 {
-    es_task_async(echoes, ok);
+    es_drop(es_task_await(es_task_async(echoes, ok), 10));
     es_task_async_nolink(echoes, ok);
     es_drop(es_task_each(ES_LIST(1, 2), echoes, ES_TASKS(.timeout_ms = 10)));
     es_pool_call(put, get, 10, out);

@@ -76,7 +76,7 @@ class LibraryUpdate(Node):
 
     def test_the_first_version_in_a_script_does_not_come_before_a_later_good_one(self):
         for record in 'good 1\ngood 2\ngood 3\n', 'good 2\ngood 3\nrefused 1 a cause\n', 'good 2\ngood 3\n':
-            self.prepare(record, loadable(1), loadable(2), OLDER)
+            self.prepare(record, loadable(1), loadable(2), NEWER)
             self.expect_start(1, 2)
             self.assertIn('--version 1 is not used', self.log())
             self.kill()
