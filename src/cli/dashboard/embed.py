@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-TYPES = {'.html': 'text/html', '.css': 'text/css', '.js': 'text/javascript', '.svg': 'image/svg+xml'}
+TYPES = {'.html': 'text/html', '.css': 'text/css', '.js': 'text/javascript', '.mjs': 'text/javascript', '.svg': 'image/svg+xml'}
 
 
 def row(file: Path) -> str:

@@ -10,7 +10,7 @@ foreach name : ['index.html', 'icon.svg', 'style.css', 'api.js', 'app.js', 'cras
                 'sockets.js', 'tables.js', 'term.js', 'trace.js', 'tree.js', 'versions.js', 'widgets.js']
   dashboard_assets += files('web' / name)
 endforeach
-foreach name : ['htm/htm.umd.js', 'preact/hooks.umd.js', 'preact/preact.umd.js', 'uplot/uPlot.iife.min.js', 'uplot/uPlot.min.css']
+foreach name : ['htm/htm.umd.js', 'preact/hooks.mjs', 'preact/preact.mjs', 'uplot/uPlot.iife.min.js', 'uplot/uPlot.min.css']
   dashboard_assets += files('../../../third_party' / name)
 endforeach
 

@@ -11,7 +11,9 @@
 
 enum { CONNECTIONS_MAX = 64, IDLE_TIMEOUT_S = 60 };
 
-static const char page_policy[] = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+/* The hash admits the import map of web/index.html, which cannot stand in a file. */
+static const char page_policy[] = "default-src 'none'; style-src 'self'; img-src 'self'; "
+                                  "script-src 'self' 'sha256-hDpXKBihI4q7PmJa5yHVklwgfm5frfX9KVJQWmD1RB4='; "
                                   "connect-src 'self'; base-uri 'none'; form-action 'none'; "
                                   "frame-ancestors 'none'; require-trusted-types-for 'script'";
 /* A chart contains its styles, and runs no script. */

@@ -1,9 +1,10 @@
 // libraries.js - the files of third_party/ as one module.
-export const { render, createContext } = window.preact;
-export const { useContext, useEffect, useRef, useState } = window.preactHooks;
+import { h } from './preact.mjs';
+
+export { render, createContext } from './preact.mjs';
+export { useContext, useEffect, useRef, useState } from './hooks.mjs';
 export const { uPlot } = window;
 
-const { h } = window.preact;
 const LETTERS = '[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]+';
 const RIGHT_TO_LEFT = new RegExp(`(${LETTERS}(?: ${LETTERS})*)`, 'u');
 
