@@ -2,7 +2,7 @@
 #
 # Meson is the only description of the build. This file has it build with the project's compiler, flags and build type,
 # and install into the build folder. The targets are those of cmake/engsetConfig.cmake.in for that folder.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(engset C)
 include(GNUInstallDirs)
 

@@ -6,4 +6,6 @@ set -u
 cd "$(dirname "$0")/.." || exit 1
 
 scripts/setup.sh demo || exit 1
+CC=$(scripts/setup.sh --compiler)
+export CC
 exec apps/exchange/soak/demo.py "$@"

@@ -49,6 +49,8 @@ case $prefix in
         echo "install: warning: a shell cannot use what pkg-config prints for $prefix; CMake and Meson can." >&2 ;;
 esac
 scripts/setup.sh build
+CC=$(scripts/setup.sh --compiler)
+export CC
 mkdir -p build
 if [ "$(id -u)" = 0 ]; then
     trap 'chown -h --reference=. build; chown -hR --reference=. build/install*' EXIT # after `sudo make install`
@@ -62,7 +64,7 @@ if [ -f /etc/debian_version ] && [ -n "$(cc -print-multiarch 2>/dev/null)" ]; th
     set -- "$@" --libdir "lib/$(cc -print-multiarch)"
 fi
 # Meson reads these only when it sets a folder up.
-surroundings="$PWD|${CC:-}|${CPPFLAGS:-}|${CFLAGS:-}|${LDFLAGS:-}"
+surroundings="$PWD|$CC|${CPPFLAGS:-}|${CFLAGS:-}|${LDFLAGS:-}"
 if [ -f build/install/build.ninja ] && [ "$(cat build/install.set-up 2>/dev/null)" = "$surroundings" ]; then
     set -- configure build/install "$@"
 else

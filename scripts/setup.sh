@@ -1,6 +1,8 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
+# scripts/setup.sh --compiler - prints the compiler for the library: $CC, or gcc if that is 16 or later, or else clang-22.
+#
 # Groups: build test test-all test-long coverage bare demo soak bench tools package docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
 # printed instead. A missing optional package is named with what is lost; only a missing required one stops.
@@ -10,8 +12,9 @@ set -u
 needs() {
     cat <<'END'
 ci|make|cmd make|required|starts the tests, as a user does
-ci|lld|cmd ld.lld|optional|links the tests; if it came with test-all, they would all be linked twice
-build|gcc|cmd gcc|required|compiles the library
+ci|lld-22|cmd ld.lld-22|optional|links the tests; if it came with test-all, they would all be linked twice
+build|gcc|cmd gcc|required|compiles programs, and from version 16 on the library
+build|clang-22|compiler|required|compiles the library if gcc is older than 16
 build|libc6-dev|file /usr/include/stdio.h|required|the headers of the C library
 build|meson|cmd meson|required|describes the build
 build|ninja-build|cmd ninja|required|runs the build
@@ -50,9 +53,10 @@ test|zsh|cmd zsh|optional|runs the shell completion of engset
 test|g++|cmd g++|optional|compiles C++ for the tests of guarded builds and of upgrades
 test|cmake|cmd cmake|optional|builds a library in the tests of guarded builds
 test-all|g++|cmd g++|required|compiles the public headers as C++
-test-all|clang|cmd clang|required|the second compiler, and ThreadSanitizer
-test-all|lld|cmd ld.lld|optional|links the builds with sanitizers in half the time
-test-all|libclang-rt|tsan|required|the run-time library of ThreadSanitizer
+test-all|clang-22|cmd clang-22|required|the second compiler, and ThreadSanitizer
+test-all|clang|cmd clang|required|an older compiler, which the public headers also serve
+test-all|lld-22|cmd ld.lld-22|optional|links the builds with sanitizers in half the time
+test-all|libclang-rt-22-dev|tsan|required|the run-time library of ThreadSanitizer
 test-all|cmake|cmd cmake|required|a consumer of the installed library is built with it
 test-all|clang-format|cmd clang-format|optional|checks the form of the code
 test-all|abigail-tools|cmd abidiff|optional|compares the ABI with its baseline
@@ -97,9 +101,9 @@ test-long|libglib2.0-dev|module glib-2.0|optional|a library whose callers time o
 test-long|libpcre2-dev|module libpcre2-8|optional|a library whose callers time out
 test-long|libjson-c-dev|module json-c|optional|a library whose callers time out
 test-long|libarchive-dev|module libarchive|optional|a library whose callers time out
-coverage|clang|cmd clang|required|compiles the counters into the code
-coverage|libclang-rt|tsan|required|keeps the counters in a file
-coverage|llvm|cmd llvm-cov|required|finds the lines of the counters
+coverage|clang-22|cmd clang-22|required|compiles the counters into the code
+coverage|libclang-rt-22-dev|tsan|required|keeps the counters in a file
+coverage|llvm-22|cmd llvm-cov-22|required|finds the lines of the counters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords
 demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange
 demo|sip-tester|cmd sipp|required|plays the telephones of the exchange
@@ -133,6 +137,7 @@ package|libpq-dev|module libpq|required|the package libengset-postgres
 package|libdw-dev|file /usr/include/elfutils/libdw.h|required|the package engset
 package|libjansson-dev|file /usr/include/jansson.h|required|the package engset
 package|libmicrohttpd-dev|file /usr/include/microhttpd.h|required|the package engset
+package|clang-22|cmd clang-22|required|satisfies Build-Depends, since Debian has no gcc 16
 package|debhelper|cmd dh|required|builds the Debian packages
 package|lintian|cmd lintian|optional|checks the Debian packages
 docs|python3|cmd python3|required|writes the reference from the headers
@@ -143,8 +148,21 @@ END
 
 say() { printf 'setup: %s\n' "$*"; }
 
+compiler() {
+    version=$(gcc -dumpversion 2>/dev/null)
+    version=${version%%.*}
+    if [ -n "${CC:-}" ]; then
+        echo "$CC"
+    elif [ "${version:-0}" -ge 16 ]; then
+        echo gcc
+    else
+        echo clang-22
+    fi
+}
+
 present() {
     case $1 in
+        compiler) [ "$(compiler)" != clang-22 ] || command -v clang-22 >/dev/null 2>&1 ;;
         'cmd '*) command -v "${1#cmd }" >/dev/null 2>&1 ;;
         'file '*)
             [ -e "${1#file }" ] || [ -e "/usr/local/include/${1#file /usr/include/}" ] ;;
@@ -154,22 +172,18 @@ present() {
         postgres) # Debian keeps the server's programs out of PATH, in a folder for each version
             command -v initdb >/dev/null 2>&1 || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 ;;
         tsan)
-            command -v clang >/dev/null 2>&1 && probe=$(mktemp -d) || return 1
+            command -v clang-22 >/dev/null 2>&1 && probe=$(mktemp -d) || return 1
             echo 'int main(void) { return 0; }' >"$probe/a.c"
-            clang -fsanitize=thread "$probe/a.c" -o "$probe/a" >/dev/null 2>&1
+            clang-22 -fsanitize=thread "$probe/a.c" -o "$probe/a" >/dev/null 2>&1
             found=$?
             rm -rf "$probe"
             return $found ;;
     esac
 }
 
-# The package's name on this system: libclang-rt carries clang's version in its name.
+# The package's name on this system.
 package_name() {
-    if [ "$1" = libclang-rt ]; then
-        version=$(clang -dumpversion 2>/dev/null | cut -d. -f1)
-        [ -n "$version" ] || version=$(apt-cache depends clang 2>/dev/null | sed -n 's/.*Depends: clang-\([0-9]*\)$/\1/p' | head -n 1)
-        echo "libclang-rt-${version:-14}-dev"
-    elif [ "$1" = promtool ] && ! apt-cache show promtool 2>/dev/null | grep -q .; then
+    if [ "$1" = promtool ] && ! apt-cache show promtool 2>/dev/null | grep -q .; then
         echo prometheus # which has it before Debian 13
     elif [ "$1" = libllhttp-dev ] && ! apt-cache show libllhttp-dev 2>/dev/null | grep -q .; then
         echo node-llhttp # which has its sources before Debian 13
@@ -212,6 +226,7 @@ groups=
 for word in "$@"; do
     case $word in
         --list) list=yes ;;
+        --compiler) compiler; exit ;;
         build) groups="$groups build" ;;
         test | demo | bench | tools | package) groups="$groups build $word" ;;
         test-all | test-long | coverage) groups="$groups build test $word" ;;
@@ -251,7 +266,7 @@ if [ $can_install = yes ]; then
     if ! install_packages $(names_of "$lacking"); then
         say 'again, with fresh package lists'
         as_root apt-get update >>"$log" 2>&1 </dev/null
-        # The name of clang's run-time package is known for sure only now.
+        # The names of the packages are known for sure only now.
         # shellcheck disable=SC2046
         if ! install_packages $(names_of "$lacking"); then
             required=$(missing required)

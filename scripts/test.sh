@@ -47,7 +47,7 @@ for name in "${builds[@]}"; do
 done
 
 [ "$rounds" != 1 ] || packages+=' test-long'
-scripts/setup.sh $packages || { echo '0 passed, 1 failed'; exit 1; }
+CC='' scripts/setup.sh $packages || { echo '0 passed, 1 failed'; exit 1; }
 mkdir -p build
 exec 9>build/.lock
 if command -v flock >/dev/null && ! flock -n 9; then
@@ -58,7 +58,7 @@ fi
 # Where pyenv is installed, `python3` is a shell script that looks for the right one in half a second, each time.
 mkdir -p build/bin
 ln -sfn "$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')" build/bin/python3
-PATH=$PWD/build/bin:$PATH
+PATH=$PWD/build/bin:/usr/lib/llvm-22/bin:$PATH # the second has Debian's clang-22 as `clang`
 
 # Some tests copy the source tree, and fail if a file disappears meanwhile. Python writes its cache through temporary files.
 export PYTHONDONTWRITEBYTECODE=1
@@ -67,7 +67,7 @@ read -ra module_suites <<<"$(sed -n "/^module_names *=/{s/.*\[//; s/[]',]//g; p}
 
 cores=$(nproc)
 
-# ThreadSanitizer of clang 14 wants a plain address space; where this is refused, it is tried without.
+# ThreadSanitizer wants a plain address space; where this is refused, it is tried without.
 plain_addresses=()
 if setarch -R true 2>/dev/null; then
     plain_addresses=(setarch -R)
@@ -117,7 +117,7 @@ asan_library() {
 
 # How a BUILD is made and tested: sets the variables below.
 describe() { # BUILD
-    build=$1 compiler=gcc source_folder=. options=(-Drounds="$rounds" -Daged=true -Dhouse=disabled) select=() wrap=()
+    build=$1 compiler=$(CC='' scripts/setup.sh --compiler) source_folder=. options=(-Drounds="$rounds" -Daged=true -Dhouse=disabled) select=() wrap=()
     folder=$1 test_wrapper=
     targets=() # besides those that choose-tests finds
     case $build in
@@ -168,7 +168,7 @@ describe() { # BUILD
     at_once=$((cores * 3 / 2 + 1))
     [ "$build" != gcc ] || at_once=$((at_once + 3))
     tests_a_core=$((at_once / cores)) # a test's time limit is for a core of its own
-    label=$compiler-$($compiler -dumpversion | cut -d. -f1)
+    label=${compiler%-*}-$($compiler -dumpversion | cut -d. -f1)
     case $build in
         asan) label+=' asan+ubsan' ;;
         tsan) label+=' tsan' ;;

@@ -1,4 +1,4 @@
-# .github/workflows/ci.yml - runs .ci/run in Debian 12, on a machine that GitHub hosts.
+# .github/workflows/ci.yml - runs .ci/run in Debian with gcc 16, on a machine that GitHub hosts.
 name: CI
 
 on:
@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: debian:12
+      image: gcc:16
       # Tests make namespaces and mounts, wait until orphans are reaped, and open thousands of sockets.
       options: --privileged --init --shm-size=1g --ulimit nofile=65536:65536
     steps:
@@ -37,11 +37,20 @@ jobs:
           sysctl -e -w kernel.yama.ptrace_scope=0                     # gdb attaches to a node
           sysctl -e -w kernel.core_pattern=core                       # tests read core files
           sysctl -e -w kernel.core_uses_pid=0
-          sysctl -e -w vm.mmap_rnd_bits=28                            # the sanitizers of clang 14 fail with more
+          sysctl -e -w vm.mmap_rnd_bits=28                            # sanitizers can fail with more
 
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # tests compare the tree with earlier commits
           persist-credentials: false
+
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: .node-version
+
+      - name: Install CMake
+        run: |
+          apt-get install -y --no-install-recommends pipx
+          PIPX_BIN_DIR=/usr/local/bin pipx install 'cmake==4.4.*'
 
       - run: .ci/run

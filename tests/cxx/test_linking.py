@@ -25,8 +25,8 @@ def main() -> None:
         in_c, marked, unmarked = folder / 'processes.o', folder / 'marked.o', folder / 'unmarked.o'
         program, module = folder / 'program', folder / 'module.so'
         os_process.run(cc, *flags, HERE / 'processes.c', '-o', in_c)
-        os_process.run(cxx, *flags, '-std=c++17', '-O2', HERE / 'exceptions.cpp', '-o', marked)
-        os_process.run(cxx, *flags, '-std=c++17', '-DUNMARKED', HERE / 'exceptions.cpp', '-o', unmarked)
+        os_process.run(cxx, *flags, '-std=c++2b', '-O2', HERE / 'exceptions.cpp', '-o', marked)
+        os_process.run(cxx, *flags, '-std=c++2b', '-DUNMARKED', HERE / 'exceptions.cpp', '-o', unmarked)
 
         for linked in (engset, [str(static)], [*engset, '-static-libstdc++', '-static-libgcc'], [str(static), '-static']):
             print('linked with', *linked, flush=True)

@@ -92,7 +92,7 @@ class Build:
 
     def compile(self, name: str, *arguments: object) -> pathlib.Path:
         self.folder.mkdir(exist_ok=True)
-        status, said = source_tree.run(self.compiler, '-std=gnu17', '-D_GNU_SOURCE', '-g', '-O2', '-w', '-U_FORTIFY_SOURCE', '-pthread',
+        status, said = source_tree.run(self.compiler, '-std=gnu2x', '-D_GNU_SOURCE', '-g', '-O2', '-w', '-U_FORTIFY_SOURCE', '-pthread',
                                        f'-I{ROOT}/include', *source_tree.consumer_cflags(ROOT), *self.flags, *arguments,
                                        '-o', self.folder / name, cwd=HERE)
         if status:

@@ -14,7 +14,7 @@ build() { # NAME OPTION...
     name=$1
     shift
     mkdir -p "$name.objects"
-    (cd "$name.objects" && clang -O2 -g1 -std=gnu17 -D_GNU_SOURCE -I"$root/src" \
+    (cd "$name.objects" && clang -O2 -g1 -std=gnu2x -D_GNU_SOURCE -I"$root/src" \
         -fsanitize-coverage=inline-8bit-counters,pc-table "$@" \
         -c "$root/src/base/utf8.c" "$root"/src/contract/compiler/*.c "$root"/src/contract/compiler/emit/*.c "$root/tests/fuzz/contract_fuzz.c")
     clang -fsanitize=fuzzer "$@" "$name.objects"/*.o -o "$name"

@@ -77,7 +77,7 @@ def test_start(build):
 
 def test_exceptions(build):
     runner.need({'gcc': 'g++', 'clang': 'clang++'}[build.compiler])
-    done = build.run(guarded.program(faults.Build(build.compiler, [*build.flags, '-std=gnu++17'], [*build.library, '-lstdc++'], build.folder), 'throws.cc'))
+    done = build.run(guarded.program(faults.Build(build.compiler, [*build.flags, '-std=gnu++2b'], [*build.library, '-lstdc++'], build.folder), 'throws.cc'))
     return [f'throws.cc: {done}'] if done.returncode else []
 
 

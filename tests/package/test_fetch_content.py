@@ -14,7 +14,7 @@ import runner
 
 ROOT = pathlib.Path(sys.argv[1])
 PROJECT = """
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C)
 include(FetchContent)
 FetchContent_Declare(engset GIT_REPOSITORY {url} GIT_TAG main)

@@ -20,7 +20,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
 from ports import reserve_port
 
 CMAKE = """
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C)
 find_package(engset 0.1 REQUIRED)
 add_executable(shared {source})
@@ -29,7 +29,7 @@ add_executable(static {source})
 target_link_libraries(static PRIVATE engset::static)
 """
 CMAKE_BESIDE = """
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C)
 find_package(engset 0.1 REQUIRED)
 add_executable(program {source})
@@ -42,7 +42,7 @@ executable('consumer', '{source}', dependencies: dependency('engset'))
 
 
 CMAKE_CONTRACT = """
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C)
 find_package(engset 0.1 REQUIRED)
 add_executable(teller teller.c)
@@ -62,7 +62,7 @@ teller: bank.c teller.c teller.h
 	$$(pkg-config --variable=engset engset) contract $<
 """
 CMAKE_MODULE = """
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C)
 find_package(engset 0.1 REQUIRED)
 add_library(counter MODULE counter_2.c)
@@ -73,7 +73,7 @@ project('consumer', 'c')
 shared_module('counter', 'counter_3.c', dependencies: dependency('engset-module'))
 """
 CMAKE_GUARDED = """
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer C)
 find_package(engset 0.1 REQUIRED)
 add_executable(overrun overrun.c)
@@ -233,7 +233,7 @@ def check_versions(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], 
                 '99': 0, f'{version}.1': 0, '0.1.0 EXACT': 0, '0.1...0.1.9': 0, f'0.1...<{version}': 0}
     folder = temp / 'versions'
     folder.mkdir()
-    (folder / 'CMakeLists.txt').write_text('cmake_minimum_required(VERSION 3.19)\nproject(consumer C)\n' + ''.join(
+    (folder / 'CMakeLists.txt').write_text('cmake_minimum_required(VERSION 4.4)\nproject(consumer C)\n' + ''.join(
         f'find_package(engset {request} QUIET NO_DEFAULT_PATH PATHS {libraries}/cmake/engset)\n'
         f'message("[{request}] ${{engset_FOUND}}")\n' for request in requests))
     said = must('CMake', 'cmake', '-G', 'Ninja', '-S', folder, '-B', folder / 'b', env=env)

@@ -15,7 +15,7 @@ SHOWN = '__attribute__((visibility("default")))'
 def declared(root, *options):
     """Names declared with ES_API in include/, as a compiler with `options` sees it."""
     text = ''.join(f'#include <{h.relative_to(root / "include")}>\n' for h in source_tree.sources(root, 'include', endings=('.h',)))
-    status, said = source_tree.run('cc', '-std=gnu17', '-D_GNU_SOURCE', '-E', '-P', *source_tree.consumer_cflags(root), *options,
+    status, said = source_tree.run('cc', '-std=gnu2x', '-D_GNU_SOURCE', '-E', '-P', *source_tree.consumer_cflags(root), *options,
                              '-I', root / 'include', '-', input=text)
     if status:
         sys.exit(said)

@@ -33,7 +33,7 @@ if __name__ == '__main__':
         faults = []
         looked_at = 0
         for file in files:
-            status, said = source_tree.run('gcc', '-std=gnu17', '-D_GNU_SOURCE', '-O0', '-fstack-usage', '-I', root / 'include', '-c', file,
+            status, said = source_tree.run('gcc', '-std=gnu2x', '-D_GNU_SOURCE', '-O0', '-fstack-usage', '-I', root / 'include', '-c', file,
                                      '-o', folder / (file.stem + '.o'))
             if status:
                 if 'No such file' not in said: # a library that is not installed

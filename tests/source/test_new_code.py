@@ -175,7 +175,7 @@ def lint_c(tree, build):
 
 def lint_templates(tree, _):
     """The build only embeds these sources, so their flags are those of the templates' Makefile."""
-    flags = ['-std=gnu17', '-Wall', '-DES_CFLAGS=1', '-DVERSION="1"', '-DGUARDED=1', '-Iinclude', f'-I{TEMPLATES}common']
+    flags = ['-std=gnu2x', '-Wall', '-DES_CFLAGS=1', '-DVERSION="1"', '-DGUARDED=1', '-Iinclude', f'-I{TEMPLATES}common']
     sources = [file for file in tree.files if file.startswith(TEMPLATES) and file.endswith('.c')]
     options = [f'--header-filter={TEMPLATES}', '--extra-arg=-Wno-unused-parameter', '--', *flags]
     outputs = source_tree.in_parallel(lambda source: clang_tidy(tree, source, *options), sources)

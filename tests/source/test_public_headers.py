@@ -2,8 +2,8 @@
 
 Each compiler of compilers.py gets -Wall -Wextra -Wpedantic, and compiles
 
-  - all headers, from the first to the last and back, before and after <errno.h> and <pthread.h>, as C11, C17, C2x and
-    C++17. These two matter because engset.h gives errno and pthread_self() another meaning, whatever comes first;
+  - all headers, from the first to the last and back, before and after <errno.h> and <pthread.h>, as C11, C17, C23,
+    C++17 and C++23. These two matter because engset.h gives errno and pthread_self() another meaning, whatever comes first;
   - tests/compile/every_macro.c, and all headers as C++, at -O0 and -O2, with and without _FORTIFY_SOURCE.
 
 What a header lacks depends on the language alone, so each is tried by itself once as C and once as C++, with no other one before it.
@@ -16,7 +16,7 @@ import re
 import compilers
 import source_tree
 
-STANDARDS = {'c': ('c11', 'c17', 'c2x'), 'c++': ('c++17',)}
+STANDARDS = {'c': ('c11', 'c17', 'c2x'), 'c++': ('c++17', 'c++2b')}
 LEVELS = ('-O0', '-O2', f'-O0 {compilers.FORTIFIED}', f'-O2 {compilers.FORTIFIED}')
 MACROS = 'tests/compile/every_macro.c'
 C_ONLY = 'include/engset/c_only.h'

@@ -18,7 +18,7 @@ def rows(root, left_out):
     for file in source_tree.sources(root, 'tests/sweep', endings=('.c',)):
         if file.name in left_out:
             continue
-        status, said = source_tree.run('cc', '-std=gnu17', '-D_GNU_SOURCE', '-E', '-P', *source_tree.consumer_cflags(root), '-I', root / 'include',
+        status, said = source_tree.run('cc', '-std=gnu2x', '-D_GNU_SOURCE', '-E', '-P', *source_tree.consumer_cflags(root), '-I', root / 'include',
                                  '-I', root / 'src', '-I', root / 'tests' / 'support', file)
         if status:
             sys.exit(said)

@@ -134,7 +134,7 @@ class Fields:
     def __init__(self, root, compiler):
         names = ('scheduler', 'errno_address', 'in_runtime')
         lines = ''.join(f'__asm__(".ascii \\"@{n} %c0\\"" : : "i"(offsetof(struct esi_worker, {n})));' for n in names)
-        status, said = source_tree.run(compiler, '-std=gnu17', '-D_GNU_SOURCE', '-I', root / 'src', '-I', root / 'include', '-S', '-o',
+        status, said = source_tree.run(compiler, '-std=gnu2x', '-D_GNU_SOURCE', '-I', root / 'src', '-I', root / 'include', '-S', '-o',
                                  '-', '-x', 'c', '-', input=f'#include "proc/schedule/worker.h"\nvoid f(void);void f(void){{{lines}}}\n')
         if status:
             sys.exit(said)
@@ -432,7 +432,7 @@ class Flow:
 def flags_of_ours(root):
     ours = re.search(r"add_project_arguments\((.*?)cc\.", (root / 'meson.build').read_text(), re.S).group(1)
     soversion = re.search(r"library_version = '(\d+)", (root / 'src/meson.build').read_text()).group(1)
-    return [f'-DESI_SOVERSION={soversion}', '-std=gnu17', '-O2', '-fPIC', '-pthread', '-I', root / 'src', '-I', root / 'include', *re.findall(r"'(-[^']+)'", ours)]
+    return [f'-DESI_SOVERSION={soversion}', '-std=gnu2x', '-O2', '-fPIC', '-pthread', '-I', root / 'src', '-I', root / 'include', *re.findall(r"'(-[^']+)'", ours)]
 
 
 def linked_with_faults(root, compiler, folder, *runtime):

@@ -7,6 +7,8 @@ set -u
 cd "$(dirname "$(realpath "$0")")/../../.." || exit 1
 
 scripts/setup.sh soak || exit 1
+CC=$(scripts/setup.sh --compiler)
+export CC
 build=build/soak
 log=build/soak.log
 programs=(src/cli/engset apps/exchange/exchange_soak_node apps/exchange/exchange_{1,2,3}.so)
