@@ -84,8 +84,9 @@ def check_image(program: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         image = pathlib.Path(folder)
         for library in libraries:
-            # Engset's own goes to where the loader looks for it.
-            to = image / ('usr/lib/' + pathlib.Path(library).name if 'engset' in library else library[1:])
+            # The image has no ld.so.cache, so all but the loader go to a directory that it always searches.
+            name = pathlib.Path(library).name
+            to = image / (library[1:] if name.startswith('ld-linux') else f'usr/lib/{name}')
             to.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(library, to)
         (image / 'usr' / 'bin').mkdir(parents=True, exist_ok=True)

@@ -105,7 +105,7 @@ static es_answer worker_call(int *self, es_term request, es_from from)
     if (es_is(request, allocate))
         return es_reply(malloc(2 * (size_t)MEMORY_BYTES) != NULL);
     for (volatile int i = 0; es_is(request, compute);)
-        i++;
+        i = i + 1;
     if (es_is(request, quit))
         return es_stop(told);
     if (es_is(request, segv))

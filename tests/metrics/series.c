@@ -112,9 +112,9 @@ REAL_STORY(a_declaration_that_would_break_a_scrape_is_refused, 1, "")
         {.name = "killed_count"},
         {.name = "killed_sum"},
         {.name = "users_total", .texts = {"", "name"}},
-        {NULL, "a", ESI_METRIC_HISTOGRAM, bounds, 2, {""}},
-        {NULL, "a", ESI_METRIC_HISTOGRAM, bounds, 1, {"", "le"}},
-        {NULL, "killed", ESI_METRIC_HISTOGRAM, bounds, 1, {""}},
+        {NULL, "a", ESI_METRIC_HISTOGRAM, bounds, 2, .texts = {""}},
+        {NULL, "a", ESI_METRIC_HISTOGRAM, bounds, 1, .texts = {"", "le"}},
+        {NULL, "killed", ESI_METRIC_HISTOGRAM, bounds, 1, .texts = {""}},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         const int64_t before = count_of("engset_metric_dropped_total");

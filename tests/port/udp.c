@@ -73,7 +73,7 @@ REAL_STORY(a_stream_is_an_error_but_a_datagram_needs_no_sender, 1, "")
 STORY(an_empty_datagram_is_one_and_a_long_one_is_an_error, "")
 {
     es_address here, from;
-    char buffer[4] = "----";
+    char buffer[4] = {'-', '-', '-', '-'};
     int fd = open_any(&here);
     EXPECT(es_sendto(fd, "", 0, &here, in_ms(1000)) == 0);
     EXPECT(es_sendto(fd, "\0\xff\x80\n\r%s", 7, &here, in_ms(1000)) == 7);

@@ -281,7 +281,7 @@ static void faults(void)
 static void computes_for_ever(void)
 {
     atomic_store(&ran, 1);
-    for (volatile int i = 0;; i++) {
+    for (volatile int i = 0;; i = i + 1) {
     }
 }
 
