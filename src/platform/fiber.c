@@ -7,6 +7,14 @@
 
 #if ESI_ASAN
 
+/* Current sanitizers move local variables to a fake stack. But the runtime keeps a dead process's variables for its
+ * linked children, and recognizes a stale term, by their addresses on the real one. */
+__attribute__((constructor(101))) static void fiber_disable_fake_stacks(void)
+{
+    extern int __asan_option_detect_stack_use_after_return;
+    __asan_option_detect_stack_use_after_return = 0;
+}
+
 static void learn_thread_bounds(struct esi_fiber *fiber)
 {
     pthread_attr_t attributes;
