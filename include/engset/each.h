@@ -15,6 +15,9 @@
 
 /* A new number at each use. clang's -Wpedantic reports __COUNTER__ unless a system header has written it. */
 #define ESI_COUNTER __COUNTER__
+#if defined(__clang__) && __clang_major__ == 22 /* that version reports it even then */
+#pragma clang diagnostic ignored "-Wc2y-extensions"
+#endif
 
 /* A new suffix for a name at file scope. clangd starts to count again after the first #include lines. */
 #define ESI_SUFFIX                         ESI_SUFFIX_OF(ESI_COUNTER, __INCLUDE_LEVEL__, __LINE__)

@@ -56,10 +56,10 @@ mistakes = {
     'Closed is not handled': replaced(program, '        ES_ON(Closed) puts("another day, then");\n', ''),
     'paid at the counter': replaced(program, 'bar_client_Paying_send_Pay(paying, m.Price.cents)',
                                     'bar_client_Paying_send_Pay(counter, 250)'),
-    'ordered twice': replaced(program, '    bar_client_Asked_RECV(asked, m)\n',
-                              '    asked = bar_client_Counter_send_Order(counter, "espresso");\n    bar_client_Asked_RECV(asked, m)\n'),
+    'paid twice': replaced(program, '            bar_client_Served_RECV(served, m2)\n',
+                           '            served = bar_client_Paying_send_Pay(paying, 1);\n            bar_client_Served_RECV(served, m2)\n'),
 }
-refused = {'Closed is not handled': 'bar_client_Asked_RECV(', 'paid at the counter': '(counter, 250)', 'ordered twice': '(counter, "espresso")'}
+refused = {'Closed is not handled': 'bar_client_Asked_RECV(', 'paid at the counter': '(counter, 250)', 'paid twice': '(paying, 1)'}
 with tempfile.TemporaryDirectory() as name:
     folder = pathlib.Path(name)
     (folder / 'bar.contract').write_text(contract)
@@ -74,7 +74,7 @@ with tempfile.TemporaryDirectory() as name:
         ran = os_process.run(folder / 'coffee', status=None, timeout=60, stderr=None)
         expect(ran.stdout.strip() == outputs[0], f'what {compiler} makes prints what the page says', ran.stdout)
         for (what, text), error in zip(mistakes.items(), outputs[1:], strict=True):
-            if compiler == 'clang' and what == 'ordered twice':
+            if compiler == 'clang' and what == 'paid twice':
                 continue  # the page says so
             done = build(compiler, text, folder)
             line = text.count('\n', 0, text.index(refused[what])) + 1

@@ -1,6 +1,7 @@
 // expect-gcc: es_pid \*
 // expect-clang: a destination is
 // flags: -fsyntax-only
+// flags-clang: -Wno-unused-command-line-argument
 #include <engset.h>
 es_term f(es_pid server)
 {
