@@ -91,7 +91,7 @@ STORY(a_crash_ends_the_other_branches_and_is_reported, "CHN-10")
 
 static void has_a_branch_that_crashes(void)
 {
-    int unused;
+    int unused = 0;
     es_par
         es_branch(crashes, &unused);
     EXPECT(!"the block went on");

@@ -127,9 +127,12 @@ class Containers(Project):
         for library in set(re.findall(r'(?:=> |\t)(/.*) \(0x', listed)):
             if pathlib.Path(library).name.startswith('libengset'):
                 files.append(self.root / 'usr/lib' / pathlib.Path(library).name)
-            else:
-                (self.root / library[1:]).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copy(library, self.root / library[1:])
+                continue
+            # The image has no ld.so.cache, so all but the loader go to a directory that it always searches.
+            name = pathlib.Path(library).name
+            copy = self.root / (library[1:] if name.startswith('ld-linux') else f'usr/lib/{name}')
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(library, copy)
         self.shell('chmod -R a+rX ../root')
 
         release = re.match(r'FROM debian:(\d+)', self.stage)[1]

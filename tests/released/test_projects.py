@@ -42,7 +42,8 @@ class Project(nodes.NodeCase):
 
     def use(self, engset):
         self.ENGSET = engset.command
-        self.env = self.plain_env | engset.env | {'PATH': f'{engset.command.parent}:{self.plain_env["PATH"]}', 'CFLAGS': '-g'}
+        self.env = self.plain_env | engset.env | {'PATH': f'{engset.command.parent}:{self.plain_env["PATH"]}', 'CFLAGS': '-g',
+                                                  'LDFLAGS': '-Wl,--enable-new-dtags'}  # LD_LIBRARY_PATH chooses the release
 
     def shell(self, command):
         return os_process.output('sh', '-ec', command, cwd=self.directory, env=self.env, timeout=LIMIT_S)

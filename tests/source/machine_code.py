@@ -140,7 +140,7 @@ class X86:
             return [('touch', p) for p in o if isinstance(p, Place)]
         if name.startswith('xor') and o[0] == o[1] and isinstance(o[0], str):
             return [('copy', o[0], None)]
-        if size < 8:  # no address
+        if size < 8 or (name.startswith('imul') and len(o) == 3):  # no address
             return [('touch', p) for p in o if isinstance(p, Place)] + [('copy', o[-1], None)]
         if name.startswith(('mov', 'vmov')):
             return [('copy', o[-1], o[0])]

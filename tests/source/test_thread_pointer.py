@@ -251,9 +251,9 @@ class Flow:
                         reach(leader, states[BY_TABLE])
                 continue
             state = dict(states[address])
-            self.text = ''
+            self.text = self.text_before = ''
             while address is not None:
-                self.text_before = self.text
+                self.text_earlier, self.text_before = self.text_before, self.text
                 following, actions, self.text = steps[address]
                 self.address, ends = address, False
                 goes = []
@@ -277,12 +277,13 @@ class Flow:
         return self.came_back
 
     def without_null(self, state, is_taken):
-        """`worker ? worker->current : NULL` may return the register that has just been found to be 0."""
+        """`worker ? worker->current : NULL` may return the register that has just been found to be 0, or a copy of it."""
         test = (re.match(r'(?P<jump>cbz|cbnz)\s+(?P<register>x\d+),', self.text) or
-                re.match(r'test\s+%(?P<register>rax),%rax; (?P<jump>je|jne)\s', f'{self.text_before}; {self.text}'))
+                re.match(r'test\s+%(?P<register>r\w+),%(?P=register); (?P<jump>je|jne)\s', f'{self.text_before}; {self.text}'))
         if not test or is_taken != (test['jump'] in ('cbz', 'je')):
             return state
-        return {place: value for place, value in state.items() if place != test['register']}
+        copy = re.fullmatch(rf'mov\s+%{test["register"]},%(r\w+)', self.text_earlier)
+        return {place: value for place, value in state.items() if place not in (test['register'], copy and copy[1])}
 
     def leaders(self):
         """Where blocks begin: what is jumped to, and what stands behind a jump."""

@@ -295,7 +295,7 @@ static void uses_what_it_got(int *place)
 /* A branch has a pointer into this process's stack. */
 static void lends_its_stack(void)
 {
-    int place;
+    int place = 0;
     es_par
         es_branch(uses_what_it_got, &place);
 }

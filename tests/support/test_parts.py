@@ -39,7 +39,7 @@ class Parts(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix='a project ')))
         for name in COPIED + STUBS:
-            self.write(name, (ROOT / name).read_text() if name in COPIED else '#!/bin/sh\n')
+            self.write(name, (ROOT / name).read_text() if name in COPIED else '#!/bin/sh\n[ "$1" != --compiler ] || echo gcc\n')
             (self.root / name).chmod(0o755)
         self.write('src/meson.build', '')
         self.write('tests/selection.toml', SELECTION)

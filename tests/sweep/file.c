@@ -22,7 +22,7 @@ SWEEP(es_file_open, REAL)
 #define AT_A_FILE(function, flags, wanted, ...)           \
     SWEEP(function, REAL | (flags))                       \
     {                                                     \
-        char buffer[8] = "01234567";                      \
+        char buffer[] = "01234567";                       \
         (void)buffer;                                     \
         int fd = a_file();                                \
         if (!went_well(TRY(function(fd __VA_ARGS__))))    \

@@ -161,7 +161,7 @@ SWEEP(es_tls_accept, REAL | MAY_END | KEEPS_BLOCKS)
 #define AT_A_CONNECTION(function, call)                    \
     SWEEP(function, REAL | MAY_END | KEEPS_BLOCKS)         \
     {                                                      \
-        char buffer[4] = "four";                           \
+        char buffer[] = "four";                            \
         start_server();                                    \
         es_tls *tls = connected();                         \
         EXPECT(es_tls_write(tls, buffer, 4, soon()) == 4); \

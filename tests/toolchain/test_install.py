@@ -11,7 +11,7 @@ import user_build
 
 NOBODY = 65534
 PROGRAMS = ['sh', 'env', 'id', 'dirname', 'cat', 'sort', 'find', 'head', 'rm', 'mkdir', 'chmod', 'chown', 'uname', 'touch', 'sed', 'grep',
-            'cc', 'gcc', 'meson', 'ninja', 'pkg-config', 'python3', 'make']
+            'cc', 'gcc', 'clang-22', 'meson', 'ninja', 'pkg-config', 'python3', 'make']
 PROJECT = "project('small')\ninstall_data('small.h', install_dir: 'include')\n"
 # It may write where the user may not.
 SUDO = '#!/bin/sh\necho "$*" >>"$HOME/sudo.log"\nchmod u+w "$HOME/closed"\ncase $1 in *ldconfig) ;; *) exec "$@" ;; esac\n'

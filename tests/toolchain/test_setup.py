@@ -14,8 +14,9 @@ def named_programs(root: pathlib.Path) -> list[str]:
 
 
 def test_the_named_programs_configure_the_build(root: pathlib.Path, temp: pathlib.Path) -> str:
-    path = user_build.path_with(temp / 'bin', ALWAYS + named_programs(root))
-    status, said = source_tree.run(f'{path}/meson', 'setup', temp / 'build', root, env=user_build.environment(PATH=path))
+    path = user_build.path_with(temp / 'bin', [*ALWAYS, *named_programs(root), 'clang-22'])
+    _, compiler = source_tree.run(root / 'scripts/setup.sh', '--compiler', env=user_build.environment(PATH=path))
+    status, said = source_tree.run(f'{path}/meson', 'setup', temp / 'build', root, env=user_build.environment(PATH=path, CC=compiler.strip()))
     return said if status else ''
 
 
@@ -31,6 +32,12 @@ def test_another_c_library_gets_one_sentence(root: pathlib.Path, temp: pathlib.P
     status, said = source_tree.run('meson', 'setup', temp / 'build', root, env=user_build.environment(CFLAGS=f'-I{temp}'))
     errors = [line for line in said.splitlines() if 'ERROR' in line]
     return '' if status and len(errors) == 1 and 'needs Linux with glibc' in errors[0] else said
+
+
+def test_an_old_compiler_gets_one_sentence(root: pathlib.Path, temp: pathlib.Path) -> str:
+    old = 'gcc -U__GNUC__ -D__GNUC__=15'  # Meson reads the version from this macro
+    status, said = source_tree.run('meson', 'setup', temp / 'build', root, env=user_build.environment(CC=old))
+    return '' if status and 'needs gcc 16 or clang 22, and this is gcc 15' in said else said
 
 
 def test_meson_does_not_run_in_the_directory_that_the_tests_share(_: pathlib.Path, temp: pathlib.Path) -> str:

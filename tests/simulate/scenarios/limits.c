@@ -98,7 +98,7 @@ static void receives_some(struct dropper *me)
 /* No process of the ring receives while it sends: without ES_EDEADLK all would wait for ever. */
 static void sends_round(es_term number)
 {
-    int k = 0, got_stuck = 0;
+    int k = 0;
     es_match(number, &k);
     es_receive
         es_case(item) {
@@ -107,7 +107,6 @@ static void sends_round(es_term number)
         es_err error = es_send_wait(ring[(k + 1) % RING], item, ES_INFINITY);
         CHECK(error == ES_OK || error == ES_EDEADLK || error == ES_ECLOSED || error == ES_ENOMEM, "gave %d",
               error);
-        got_stuck += error == ES_EDEADLK;
         for (bool is_more = error == ES_EDEADLK; is_more;)
             es_receive {
                 es_case(item) {
