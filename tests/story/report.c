@@ -115,7 +115,8 @@ static __attribute__((AS_WRITTEN)) void aborts_at_last(void)
 #if defined(__x86_64__) && defined(__OPTIMIZE__)
     leave();
 #elif defined(__x86_64__)
-    __asm__ volatile("leave\n jmp *%0" ::"r"(leave)); /* as an optimizer would write it */
+    /* As an optimizer would write it. The second operand makes the compiler set up a frame. */
+    __asm__ volatile("leave\n jmp *%0" ::"r"(leave), "r"(__builtin_frame_address(0)));
 #else
     leave();
 #endif
