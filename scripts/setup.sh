@@ -1,7 +1,7 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
-# scripts/setup.sh --compiler - prints the compiler for the library: $CC, or gcc if that is 16 or later, or else clang-22.
+# scripts/setup.sh --compiler - prints the compiler for the library: $CC, or gcc if that is 16 or later, or else clang.
 #
 # Groups: build test test-all test-long coverage bare demo soak bench tools package docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
@@ -14,7 +14,7 @@ needs() {
 ci|make|cmd make|required|starts the tests, as a user does
 ci|lld-22|cmd ld.lld-22|optional|links the tests; if it came with test-all, they would all be linked twice
 build|gcc|cmd gcc|required|compiles programs, and from version 16 on the library
-build|clang-22|compiler|required|compiles the library if gcc is older than 16
+build|clang-19|compiler|required|compiles the library if gcc is older than 16
 build|libc6-dev|file /usr/include/stdio.h|required|the headers of the C library
 build|meson|cmd meson|required|describes the build
 build|ninja-build|cmd ninja|required|runs the build
@@ -137,7 +137,7 @@ package|libpq-dev|module libpq|required|the package libengset-postgres
 package|libdw-dev|file /usr/include/elfutils/libdw.h|required|the package engset
 package|libjansson-dev|file /usr/include/jansson.h|required|the package engset
 package|libmicrohttpd-dev|file /usr/include/microhttpd.h|required|the package engset
-package|clang-22|cmd clang-22|required|satisfies Build-Depends, since Debian has no gcc 16
+package|clang-19|cmd clang-19|required|satisfies Build-Depends, since Debian has no gcc 16
 package|debhelper|cmd dh|required|builds the Debian packages
 package|lintian|cmd lintian|optional|checks the Debian packages
 docs|python3|cmd python3|required|writes the reference from the headers
@@ -155,14 +155,16 @@ compiler() {
         echo "$CC"
     elif [ "${version:-0}" -ge 16 ]; then
         echo gcc
-    else
+    elif command -v clang-22 >/dev/null 2>&1; then
         echo clang-22
+    else
+        echo clang-19 # Debian 12 has later ones only among its security updates
     fi
 }
 
 present() {
     case $1 in
-        compiler) [ "$(compiler)" != clang-22 ] || command -v clang-22 >/dev/null 2>&1 ;;
+        compiler) [ "$(compiler)" != clang-19 ] || command -v clang-19 >/dev/null 2>&1 ;;
         'cmd '*) command -v "${1#cmd }" >/dev/null 2>&1 ;;
         'file '*)
             [ -e "${1#file }" ] || [ -e "/usr/local/include/${1#file /usr/include/}" ] ;;

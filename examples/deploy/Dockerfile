@@ -8,7 +8,7 @@
 # processes that those leave behind.
 FROM debian:12 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
-    clang-22 gcc libc6-dev libdw-dev libjansson-dev libmicrohttpd-dev libpq-dev libsqlite3-dev libssl-dev \
+    clang-19 gcc libc6-dev libdw-dev libjansson-dev libmicrohttpd-dev libpq-dev libsqlite3-dev libssl-dev \
     meson ninja-build node-llhttp pkg-config python3
 COPY . /engset
 RUN PREFIX=/usr /engset/scripts/install.sh

@@ -37,7 +37,7 @@ def test_another_c_library_gets_one_sentence(root: pathlib.Path, temp: pathlib.P
 def test_an_old_compiler_gets_one_sentence(root: pathlib.Path, temp: pathlib.Path) -> str:
     old = 'gcc -U__GNUC__ -D__GNUC__=15'  # Meson reads the version from this macro
     status, said = source_tree.run('meson', 'setup', temp / 'build', root, env=user_build.environment(CC=old))
-    return '' if status and 'needs gcc 16 or clang 22, and this is gcc 15' in said else said
+    return '' if status and 'needs gcc 16 or clang 19, and this is gcc 15' in said else said
 
 
 def test_meson_does_not_run_in_the_directory_that_the_tests_share(_: pathlib.Path, temp: pathlib.Path) -> str:
