@@ -58,7 +58,7 @@ fi
 # Where pyenv is installed, `python3` is a shell script that looks for the right one in half a second, each time.
 mkdir -p build/bin
 ln -sfn "$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')" build/bin/python3
-PATH=$PWD/build/bin:/usr/lib/llvm-22/bin:$PATH # the second has Debian's clang-22 as `clang`
+PATH=$PWD/build/bin:/usr/lib/llvm-22/bin:/usr/lib/llvm-19/bin:$PATH # there Debian's clang-22 and clang-19 are named clang
 
 # Some tests copy the source tree, and fail if a file disappears meanwhile. Python writes its cache through temporary files.
 export PYTHONDONTWRITEBYTECODE=1
