@@ -5,7 +5,7 @@
 #include "listener/http_hooks.h"
 #include "proc/schedule/schedule.h"
 #include "story.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 
 enum { MS = 1000000, TIMEOUT_MS = 1000, ALARM_MS = 100 };
 

@@ -5,7 +5,7 @@
 #include "forest_model.h"
 #include "platform/clock.h"
 #include "upgrade/load/objects.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/databases.h"
 #include "upgrade/release/state.h"
 

@@ -4,7 +4,7 @@
 #include "observe/queries.h"
 #include "observe/query/optional.h"
 #include "proc/process/kin.h"
-#include "upgrade/release/rates.h"
+#include "upgrade/trial/rates.h"
 #include "upgrade/release/snapshot.h"
 
 static void versions_count_processes(int64_t counts[ESI_VERSIONS])

@@ -11,9 +11,9 @@
 #include "upgrade/canary/split.h"
 #include "upgrade/canary/subject.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
-#include "upgrade/release/rates.h"
+#include "upgrade/trial/rates.h"
 #include "upgrade/release/state.h"
 #include "upgrade/switch/changeover.h"
 

@@ -8,9 +8,9 @@
 #include "upgrade/canary/subject.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/canary/children.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
-#include "upgrade/release/killed_trials.h"
+#include "upgrade/trial/killed_trials.h"
 
 enum { POLL_MS = 5, GUEST_POLLS = 20, DRAIN_MS = 600000, PERCENT = 100, HALF_PERCENT = 50 };
 

@@ -3,11 +3,11 @@
 #include <string.h>
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
-#include "upgrade/release/trial_file.h"
+#include "upgrade/trial/trial_file.h"
 #include "upgrade/trial/peers.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/trial/responses.h"

@@ -6,7 +6,7 @@
 #include "upgrade/command/transition.h"
 #include "upgrade/load/holders.h"
 #include "upgrade/load/setup.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/state.h"
 #include "upgrade/switch/changeover.h"

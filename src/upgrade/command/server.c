@@ -18,7 +18,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/command/handler.h"
 #include "upgrade/command/request.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/operators.h"
 #include "upgrade/release/state.h"

@@ -8,7 +8,7 @@
 
 enum esi_attempt_kind {
     ESI_ATTEMPT_START,      /* starts that have not ended: starts.c */
-    ESI_ATTEMPT_TRIAL,      /* trials that have not ended: killed_trials.c */
+    ESI_ATTEMPT_TRIAL,      /* trials that have not ended: trial/killed_trials.c */
     ESI_ATTEMPT_RUN,        /* the first byte in `crashes` that is of a short run, from 1: record_io.c */
     ESI_ATTEMPT_WITHDRAWAL, /* refusals that were withdrawn: trial/control.c */
     ESI_ATTEMPT_KINDS

@@ -1,5 +1,5 @@
 /* upgrade/release/starts.h - the start of this node, and the versions whose starts have failed in the earlier
- * nodes of one es_release_run(). Call from: open.c, and the release handler while it runs. */
+ * nodes of one es_release_run(). Call from: command/open.c, and the release handler while it runs. */
 #ifndef UPGRADE_RELEASE_STARTS_H
 #define UPGRADE_RELEASE_STARTS_H
 

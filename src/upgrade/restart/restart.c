@@ -27,7 +27,7 @@
 #include "proc/process/process.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/attempts_io.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"

@@ -5,7 +5,7 @@
 #include <engset/logger.h>
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/steps/subtree.h"
 
 /* A process that has exited needs no step: its successor starts in the current version. */

@@ -4,7 +4,7 @@
 #include <engset/link.h>
 #include "listener/http_hooks.h"
 #include "proc/process/kin.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 
 enum { POLL_MS = 5 };
 

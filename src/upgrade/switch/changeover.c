@@ -16,7 +16,7 @@
 #include "proc/schedule/active_time.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/switch/member_safe_point.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"

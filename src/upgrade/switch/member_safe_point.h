@@ -109,7 +109,7 @@ void esi_member_fail(uint64_t id, es_err error, const char *text);
 void esi_member_flag(uint64_t id);
 void esi_member_wake(uint64_t id);
 
-/* The hooks of the lower modules, which release/open.c registers. */
+/* The hooks of the lower modules, which command/open.c registers. */
 bool esi_member_safe_point(struct esi_process *self);
 const es_behaviour *esi_member_begins(struct esi_process *self, const es_behaviour *behaviour);
 void esi_member_crashed(const struct esi_process *self, es_term reason);

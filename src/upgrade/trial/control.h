@@ -8,7 +8,7 @@
 #ifndef UPGRADE_TRIAL_CONTROL_H
 #define UPGRADE_TRIAL_CONTROL_H
 
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 
 /* The node has fallen back from `refused` because of `rule`, and has recorded the refusal. The caller has called
  * esi_release_set_control() before the fallback. */

@@ -14,9 +14,9 @@
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/trial/responses.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/notes.h"
-#include "upgrade/release/rates.h"
+#include "upgrade/trial/rates.h"
 #include "upgrade/release/state.h"
 #include "proc/process/process.h"
 

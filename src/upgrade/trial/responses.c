@@ -11,7 +11,7 @@
 #include "proc/node/hooks.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/load/version.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/notes.h"
 
 struct watch {

@@ -1,9 +1,9 @@
-/* upgrade/release/killed_trials.h - refuses a version whose trials keep ending with a kill or a reset.
+/* upgrade/trial/killed_trials.h - refuses a version whose trials keep ending with a kill or a reset.
  *
  * A version that freezes its device leaves no crash behind, and an updater would install it again after each reset.
  * Call from: as attempts_io.h. */
-#ifndef UPGRADE_RELEASE_KILLED_TRIALS_H
-#define UPGRADE_RELEASE_KILLED_TRIALS_H
+#ifndef UPGRADE_TRIAL_KILLED_TRIALS_H
+#define UPGRADE_TRIAL_KILLED_TRIALS_H
 
 /* The node starts, and has read its record. Refuses the versions whose last three trials were killed. */
 void esi_killed_trials_refuse(void);

@@ -1,8 +1,8 @@
-/* upgrade/release/trial_file.h - the file `trial`, by which a start notices that it leaves a version on trial.
+/* upgrade/trial/trial_file.h - the file `trial`, by which a start notices that it leaves a version on trial.
  * docs/reference/release-folder.md has the format. A simulated world has no such file.
  * Call from: the release handler, and before it the process that opens the release. */
-#ifndef UPGRADE_RELEASE_TRIAL_FILE_H
-#define UPGRADE_RELEASE_TRIAL_FILE_H
+#ifndef UPGRADE_TRIAL_TRIAL_FILE_H
+#define UPGRADE_TRIAL_TRIAL_FILE_H
 
 /* The node has chosen its version. If the file names another one that was on trial, sets ESI_NOTE_TRIAL_LEFT. */
 void esi_trial_file_read(void);

@@ -1,11 +1,11 @@
 /* killed_trials.c - counts each trial before it begins, and clears the count unless the node is killed early in it. */
-#include "upgrade/release/killed_trials.h"
+#include "upgrade/trial/killed_trials.h"
 
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
 #include "platform/clock.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/attempts_io.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"

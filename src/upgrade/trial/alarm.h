@@ -1,7 +1,7 @@
-/* upgrade/release/alarm.h - the alarm that makes the node fall back from a version on trial. Its state is
+/* upgrade/trial/alarm.h - the alarm that makes the node fall back from a version on trial. Its state is
  * atomic (seq_cst): any thread may read it. */
-#ifndef UPGRADE_RELEASE_ALARM_H
-#define UPGRADE_RELEASE_ALARM_H
+#ifndef UPGRADE_TRIAL_ALARM_H
+#define UPGRADE_TRIAL_ALARM_H
 
 #include <engset/term.h>
 

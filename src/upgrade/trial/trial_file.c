@@ -1,13 +1,13 @@
 /* trial_file.c - reads and writes the file that names the version on trial. It is separate from the record, which
  * earlier releases of Engset must be able to read. */
-#include "upgrade/release/trial_file.h"
+#include "upgrade/trial/trial_file.h"
 
 #include <engset/file.h>
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
 #include "proc/node/status.h"
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/release/notes.h"
 #include "upgrade/release/state.h"
 

@@ -1,5 +1,5 @@
 /* alarm.c - counts crashes, timeouts and failures by version, and raises the alarm that starts a fall-back. */
-#include "upgrade/release/alarm.h"
+#include "upgrade/trial/alarm.h"
 
 #include <engset/link.h>
 #include <engset/match.h>
@@ -11,7 +11,7 @@
 #include "proc/process/memory.h"
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
-#include "upgrade/release/rates.h"
+#include "upgrade/trial/rates.h"
 #include "upgrade/release/state.h"
 #include "upgrade/trial/kinds.h"
 

@@ -1,7 +1,7 @@
-/* upgrade/release/rates.h - the crashes, timeouts, failures and reductions of each version. The counts are
+/* upgrade/trial/rates.h - the crashes, timeouts, failures and reductions of each version. The counts are
  * atomic (seq_cst): any thread may read them and add to them. */
-#ifndef UPGRADE_RELEASE_RATES_H
-#define UPGRADE_RELEASE_RATES_H
+#ifndef UPGRADE_TRIAL_RATES_H
+#define UPGRADE_TRIAL_RATES_H
 
 #include "upgrade/load/version.h"
 #include "upgrade/trial/verdict.h"

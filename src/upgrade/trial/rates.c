@@ -1,5 +1,5 @@
 /* rates.c - keeps the timeouts and failures of each version, and the rates with which a trial compares them. */
-#include "upgrade/release/rates.h"
+#include "upgrade/trial/rates.h"
 
 #include <engset/event.h>
 #include "proc/process/kin.h"
