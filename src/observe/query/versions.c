@@ -4,7 +4,7 @@
 #include "observe/queries.h"
 #include "observe/query/optional.h"
 #include "proc/process/kin.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "upgrade/release/snapshot.h"
 
 static void versions_count_processes(int64_t counts[ESI_VERSIONS])
@@ -65,8 +65,8 @@ static void versions_put_all(struct esi_query *q, const struct esi_release_snaps
 static void versions_put_trial(struct esi_query *q, const struct esi_release_snapshot *release,
                                const char *name)
 {
-    const struct esi_crashes crashes = esi_release_crashes_of(release->current);
-    const struct esi_crashes good = esi_release_good_crashes();
+    const struct esi_crashes crashes = esi_score_of(release->current, ESI_SCORE_CRASHES);
+    const struct esi_crashes good = esi_score_of_baseline(ESI_SCORE_CRASHES);
     esi_put_object(q, "trial");
     esi_put_text(q, "version", name);
     esi_put_int(q, "elapsed_ms", crashes.time_ns / ESI_NS_PER_MS);

@@ -13,7 +13,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "upgrade/release/state.h"
 #include "upgrade/switch/changeover.h"
 
@@ -154,8 +154,8 @@ static void listener_begin_step(int share)
 
 static bool listener_is_worse(char reason[static ESI_REFUSAL_BYTES])
 {
-    const struct esi_figures new = {.violations = trial.version->violations};
-    const struct esi_figures old = {.violations = esi_version_current->violations};
+    const struct esi_figures new = {.violations = trial.version->scores.counts[ESI_SCORE_VIOLATIONS]};
+    const struct esi_figures old = {.violations = esi_version_current->scores.counts[ESI_SCORE_VIOLATIONS]};
     if (esi_verdict_is_worse(&new, &old, reason, ESI_REFUSAL_BYTES))
         return true;
     return esi_comparison_update(&trial.comparison, esi_active_now_ns(), reason);

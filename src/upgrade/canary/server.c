@@ -16,7 +16,7 @@
 #include "upgrade/canary/subject.h"
 #include "upgrade/trial/alarm.h"
 #include "upgrade/release/client_output.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "upgrade/release/record.h"
 #include "upgrade/steps/names.h"
 #include "upgrade/steps/renames.h"
@@ -58,13 +58,13 @@ static struct esi_figures figures_of(enum esi_side side)
 {
     struct esi_side_counts counts = counts_of(side);
     const struct esi_side_counts *ignored = &trial.ignored[side].counts;
-    const struct esi_crashes crashes = esi_release_crashes_of(version_of(side));
+    const struct esi_crashes crashes = esi_score_of(version_of(side), ESI_SCORE_CRASHES);
     for (int i = 0; i < ESI_TIME_CLASSES; i++)
         counts.times[i] = MAX(counts.times[i] - ignored->times[i], 0);
     return (struct esi_figures){.calls = counts.calls - ignored->calls,
                                 .errors = counts.errors - ignored->errors,
                                 .latency_ns = esi_verdict_latency_of(counts.times),
-                                .violations = version_of(side)->violations,
+                                .violations = version_of(side)->scores.counts[ESI_SCORE_VIOLATIONS],
                                 .crashes = {crashes.count - trial.ignored[side].crashes.count,
                                             crashes.time_ns - trial.ignored[side].crashes.time_ns},
                                 .timeouts = counts.timeouts - ignored->timeouts};
@@ -81,7 +81,7 @@ static void trial_update_control(void)
     struct esi_control_reading now[ESI_SIDES];
     for (enum esi_side side = 0; side < ESI_SIDES; side++) {
         esi_routing_table_read(side, &now[side].counts);
-        now[side].crashes = esi_release_crashes_of(version_of(side)).count;
+        now[side].crashes = esi_score_of(version_of(side), ESI_SCORE_CRASHES).count;
     }
     if (trial.runs && trial.share < PERCENT)
         esi_control_update(&trial.control, now, esi_active_now_ns());
@@ -192,7 +192,8 @@ static es_err trial_renew(enum esi_side side)
 
 static bool trial_has_violation(void)
 {
-    return version_of(ESI_NEW)->violations > 0 && version_of(ESI_OLD)->violations == 0;
+    return version_of(ESI_NEW)->scores.counts[ESI_SCORE_VIOLATIONS] > 0 &&
+           version_of(ESI_OLD)->scores.counts[ESI_SCORE_VIOLATIONS] == 0;
 }
 
 /* Does an excess of errors continue in this step? The totals would hide one that follows many good calls. */
@@ -263,7 +264,7 @@ static void trial_begin_step(int share)
     const int64_t replaced = share < trial.share ? figures_of(ESI_NEW).calls : 0;
     for (enum esi_side side = 0; side < ESI_SIDES && share < trial.share; side++) {
         trial.ignored[side].counts = counts_of(side);
-        trial.ignored[side].crashes = esi_release_crashes_of(version_of(side));
+        trial.ignored[side].crashes = esi_score_of(version_of(side), ESI_SCORE_CRASHES);
     }
     trial.share = share;
     trial.earlier_calls = counts_of(ESI_NEW).calls + MIN(replaced, REPLACED_MAX);

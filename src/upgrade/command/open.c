@@ -29,14 +29,13 @@
 #include "upgrade/trial/killed_trials.h"
 #include "upgrade/release/notes.h"
 #include "upgrade/release/operators.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/starts.h"
 #include "upgrade/release/state.h"
 #include "upgrade/trial/trial_file.h"
 #include "upgrade/restart/successor.h"
 #include "upgrade/trial/control.h"
-#include "upgrade/trial/kinds.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/trial/responses.h"
 #include "proc/call/timeout.h"
@@ -214,8 +213,7 @@ static es_err open_load_first(void)
     }
     open_log_unused_option(version->name);
     esi_starts_begin(version, has_older);
-    esi_release_begin_rates(version);
-    esi_kinds_begin(version);
+    esi_scores_begin(version);
     esi_release_set_on_trial(strcmp(version->name, esi_release_good()) != 0);
     if (esi_release_is_on_trial())
         esi_killed_trials_begin(version->name);
@@ -243,8 +241,7 @@ static es_err open_clear(void)
     esi_release_close_files();
     esi_starts_set_was_up(false);
     esi_release_clear_alarm();
-    esi_release_keep_good_rates(NULL);
-    esi_kinds_keep_good(NULL);
+    esi_baseline_set(NULL);
     esi_control_clear();
     esi_attempts_open();
     esi_release_notes_clear_history();

@@ -8,6 +8,7 @@
 #include <engset/release.h>
 #include <stdatomic.h>
 #include "upgrade/load/retired.h"
+#include "upgrade/load/score_types.h"
 
 enum { ESI_VERSIONS = 8 };
 
@@ -29,11 +30,8 @@ struct esi_version {
     size_t part_count;
     struct esi_object *objects; /* objects.h */
     struct esi_loaded loaded;
-    struct esi_retired *retired;     /* allocated before its constructors run, so that retiring cannot fail */
-    _Atomic int64_t crashes, starts; /* of its processes, since `since_ns` */
-    _Atomic int64_t violations;      /* those of the crashes that broke a contract */
-    _Atomic uint64_t failing_supervisor; /* the last one that could not restart a child; 0: none */
-    _Atomic int64_t since_ns;            /* when it became current, or a candidate; active time */
+    struct esi_retired *retired; /* allocated before its constructors run, so that retiring cannot fail */
+    struct esi_scores scores;
 };
 extern struct esi_version esi_versions[ESI_VERSIONS];
 

@@ -13,7 +13,7 @@
 #include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/transition.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "upgrade/release/state.h"
 
 enum { AWAIT_MS = 5000, POLL_NS = 2 * ESI_NS_PER_MS, NEEDED_MAX = 16 };

@@ -148,7 +148,8 @@ const es_behaviour *esi_member_begins(struct esi_process *self, const es_behavio
     }
     struct esi_version *version = esi_version_at((uintptr_t)behaviour->main);
     if (version)
-        atomic_fetch_add_explicit(&version->starts, 1, memory_order_relaxed); /* only a counter */
+        atomic_fetch_add_explicit(&version->scores.counts[ESI_SCORE_STARTS], 1,
+                                  memory_order_relaxed); /* only a counter */
     return behaviour;
 }
 

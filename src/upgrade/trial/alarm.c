@@ -11,7 +11,7 @@
 #include "proc/process/memory.h"
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "upgrade/release/state.h"
 #include "upgrade/trial/kinds.h"
 
@@ -172,8 +172,7 @@ static void crash_find_functions(const struct esi_process *self, const struct es
     }
 }
 
-static void alarm_count_kind(const struct esi_process *self, const struct esi_version *version,
-                             es_term reason)
+static void alarm_count_kind(const struct esi_process *self, struct esi_version *version, es_term reason)
 {
     uintptr_t functions[2];
     struct esi_kind kind;
@@ -199,10 +198,12 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
         version = esi_version_at((uintptr_t)self->function);
     if (!version)
         return;
-    version->violations += es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
-    version->crashes++;
+    version->scores.counts[ESI_SCORE_VIOLATIONS] +=
+        es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
+    version->scores.counts[ESI_SCORE_CRASHES]++;
     if (rule_applies(ESI_ALARM_CRASHES, version) &&
-        esi_verdict_crashes_too_often(esi_release_crashes_of(version), esi_release_good_crashes()))
+        esi_verdict_crashes_too_often(esi_score_of(version, ESI_SCORE_CRASHES),
+                                      esi_score_of_baseline(ESI_SCORE_CRASHES)))
         esi_release_raise_alarm(ESI_ALARM_CRASHES);
     alarm_count_kind(self, version, reason);
 }
@@ -213,8 +214,7 @@ bool es_release_falls_back(void)
     if (!esi_enter())
         return false;
     const struct esi_version *current = esi_code_hooks.has_versions ? esi_version_current : NULL;
-    const bool may_blame =
-        current && is_on_trial && alarm_state == ESI_ALARM_NONE && esi_release_has_good_rates();
+    const bool may_blame = current && is_on_trial && alarm_state == ESI_ALARM_NONE && esi_baseline.is_known;
     const bool blames = may_blame && esi_kinds_blame_new(current);
     if (blames)
         esi_release_raise_alarm(ESI_ALARM_KIND);
@@ -228,32 +228,34 @@ void esi_release_timed_out(uint64_t server, bool is_call)
     if (!esi_version_current || is_lenient || (is_call && esi_pause_is_recent()) ||
         !es_process_info((es_pid){.id = server}, &info))
         return;
-    const struct esi_version *version = esi_release_version_of(info.function);
+    struct esi_version *version = esi_release_version_of(info.function);
     /* Calls of a good version time out, too: without its rate they prove nothing. */
-    if (!version || (is_call && is_on_trial && !esi_release_has_good_rates()))
+    if (!version || (is_call && is_on_trial && !esi_baseline.is_known))
         return;
-    esi_release_count_timeout(version);
+    esi_score_add(version, ESI_SCORE_TIMEOUTS);
     if (!rule_applies(ESI_ALARM_TIMEOUTS, version))
         return;
     timed_out = server;
-    if (esi_verdict_crashes_too_often(esi_release_timeouts_of(version), esi_release_good_timeouts()))
+    if (esi_verdict_crashes_too_often(esi_score_of(version, ESI_SCORE_TIMEOUTS),
+                                      esi_score_of_baseline(ESI_SCORE_TIMEOUTS)))
         esi_release_raise_alarm(ESI_ALARM_TIMEOUTS);
 }
 
-static void alarm_count_failure(const struct esi_version *current, es_atom cause)
+static void alarm_count_failure(struct esi_version *current, es_atom cause)
 {
-    esi_release_add_failure(current);
+    esi_score_add(current, ESI_SCORE_FAILURES);
     if (!rule_applies(ESI_ALARM_FAILURES, current))
         return;
     last_failure = cause.w ? cause.w : es_am_undefined.w;
-    if (esi_verdict_crashes_too_often(esi_release_failures_of(current), esi_release_good_failures()))
+    if (esi_verdict_crashes_too_often(esi_score_of(current, ESI_SCORE_FAILURES),
+                                      esi_score_of_baseline(ESI_SCORE_FAILURES)))
         esi_release_raise_alarm(ESI_ALARM_FAILURES);
 }
 
 void es_release_count_failure(es_atom version, es_atom cause)
 {
     esi_enter();
-    const struct esi_version *current = esi_version_current;
+    struct esi_version *current = esi_version_current;
     if (current && !is_lenient && es_atom_equal(current->atom, version) && !esi_pause_is_recent())
         alarm_count_failure(current, cause);
     esi_leave();
@@ -275,7 +277,7 @@ void esi_release_restart_failed(const void *address)
 {
     struct esi_version *version = esi_version_at((uintptr_t)address);
     if (version && !is_lenient)
-        version->failing_supervisor = es_self().id;
+        version->scores.failing_supervisor = es_self().id;
 }
 
 bool esi_release_goes_back(const void *address)
@@ -293,7 +295,8 @@ bool esi_release_goes_back(const void *address)
         return false;
     /* Crashes after a pause are not counted, but a fall-back is still better than the node's end. */
     const bool has_failed =
-        version->failing_supervisor || version->crashes + esi_release_timeouts_of(version).count > 0;
+        version->scores.failing_supervisor ||
+        version->scores.counts[ESI_SCORE_CRASHES] + esi_score_of(version, ESI_SCORE_TIMEOUTS).count > 0;
     if (!has_failed && !esi_pause_is_recent())
         return false;
     esi_enter();

@@ -13,7 +13,7 @@
 #include "upgrade/switch/member_safe_point.h"
 #include "upgrade/trial/alarm.h"
 #include "upgrade/release/record.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "proc/call/call.h"
 #include "proc/process/kin.h"
 #include "proc/process/own.h"

@@ -16,7 +16,7 @@
 #include "upgrade/trial/responses.h"
 #include "upgrade/trial/alarm.h"
 #include "upgrade/release/notes.h"
-#include "upgrade/trial/rates.h"
+#include "upgrade/trial/scores.h"
 #include "upgrade/release/state.h"
 #include "proc/process/process.h"
 
@@ -73,11 +73,11 @@ static bool promotion_has_time_and_work(const struct esi_version *version)
 {
     const es_release_options *options = &esi_release_options;
     int64_t processes;
-    if (options->trial_ms == ES_INFINITY ||
-        esi_release_crashes_of(version).time_ns / ESI_NS_PER_MS < options->trial_ms)
+    if (options->trial_ms == ES_INFINITY || esi_scores_time_ns(version) / ESI_NS_PER_MS < options->trial_ms)
         return false;
     const int64_t used = esi_release_reductions(version, &processes) - reductions_before;
-    return (used > 0 ? used : 0) + START_REDUCTIONS * version->starts >= options->trial_reductions;
+    return (used > 0 ? used : 0) + START_REDUCTIONS * version->scores.counts[ESI_SCORE_STARTS] >=
+           options->trial_reductions;
 }
 
 static void promotion_warn(es_pid pid)
@@ -117,10 +117,10 @@ static bool promotion_is_due(const struct esi_version *version)
     const int64_t now_ns = esi_active_now_ns();
     esi_hang_check(hang_ns);
     esi_health_poll();
-    const struct esi_crashes timeouts = esi_release_timeouts_of(version);
-    const struct esi_crashes failures = esi_release_failures_of(version);
-    if (promotion_is_delayed(timeouts, promotion.timeouts, esi_release_good_timeouts()) ||
-        promotion_is_delayed(failures, promotion.failures, esi_release_good_failures()))
+    const struct esi_crashes timeouts = esi_score_of(version, ESI_SCORE_TIMEOUTS);
+    const struct esi_crashes failures = esi_score_of(version, ESI_SCORE_FAILURES);
+    if (promotion_is_delayed(timeouts, promotion.timeouts, esi_score_of_baseline(ESI_SCORE_TIMEOUTS)) ||
+        promotion_is_delayed(failures, promotion.failures, esi_score_of_baseline(ESI_SCORE_FAILURES)))
         promotion.quiet_ns = now_ns + hang_ns;
     promotion.timeouts = timeouts.count;
     promotion.failures = failures.count;
