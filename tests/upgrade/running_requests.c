@@ -5,7 +5,7 @@
 #include "listener/http_hooks.h"
 #include "proc/schedule/schedule.h"
 #include "story.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 
 enum { MS = 1000000, TIMEOUT_MS = 1000, ALARM_MS = 100 };
 
@@ -44,7 +44,7 @@ static void alarm_main(void)
 {
     es_sleep(ALARM_MS);
     esi_enter();
-    esi_release_raise_alarm(ESI_ALARM_CRASHES);
+    esi_trial_raise_alarm(esi_trial_state(), ESI_TRIAL_RULE_CRASHES);
     esi_leave();
 }
 
@@ -56,9 +56,10 @@ SIMULATED_STORY(the_wait_lasts_until_the_timeout_or_until_a_fallback_is_due, "")
     EXPECT(!esi_running_requests_await(&plan));
 
     const int64_t begin_ns = es_now_ns();
+    esi_trial_step(ESI_TRIAL_EVENT_BEGIN, ESI_TRIAL_RULE_NONE);
     es_spawn(alarm_main);
     const bool is_in_time = esi_running_requests_await(&plan);
-    esi_release_clear_alarm();
+    esi_trial_clear();
     EXPECT(is_in_time);
     EXPECT_COMPARE(es_now_ns() - begin_ns, >=, ALARM_MS * MS);
     EXPECT_COMPARE(es_now_ns() - begin_ns, <, 2 * ALARM_MS * MS);

@@ -5,7 +5,7 @@
 #include "forest_model.h"
 #include "platform/clock.h"
 #include "upgrade/load/objects.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/databases.h"
 #include "upgrade/release/state.h"
 
@@ -175,7 +175,7 @@ static void canary_is_rejected(int version)
 
 static void node_rolls_back(void)
 {
-    if (!esi_release_is_on_trial() && esi_release_record.good_count < 2)
+    if (!esi_version_is_on_trial() && esi_release_record.good_count < 2)
         return;
     EXPECT_INT(DO(ROLLBACK, .restart_children = true), ES_OK);
     EXPECT_INT(PRINTS("is ahead of the code"), database_is_ahead());
@@ -184,11 +184,11 @@ static void node_rolls_back(void)
 
 static void node_falls_back(void)
 {
-    if (!esi_release_is_on_trial())
+    if (!esi_version_is_on_trial())
         return;
     for (int i = 0; i < 5; i++)
         es_release_count_failure(es_release_version(), fine);
-    EXPECT(SOON(!esi_release_is_on_trial()));
+    EXPECT(SOON(!esi_version_is_on_trial()));
     model.may_dangle = false;
 }
 

@@ -11,7 +11,7 @@
 #include "upgrade/canary/split.h"
 #include "upgrade/canary/subject.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/trial/scores.h"
 #include "upgrade/release/state.h"

@@ -14,7 +14,7 @@
 #include "upgrade/canary/control.h"
 #include "upgrade/canary/proxy.h"
 #include "upgrade/canary/subject.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/trial/scores.h"
 #include "upgrade/release/record.h"
@@ -350,7 +350,7 @@ static void trial_close(bool takes_new)
         es_send_exit(trial.pids[ESI_NEW], es_am_kill);
     if (has_proxy)
         esi_proxy_control(trial.proxy, ESI_PROXY_LAST, side, pid);
-    if (takes_new && esi_release_is_on_trial())
+    if (takes_new && esi_version_is_on_trial())
         esi_responses_watch_server(trial.name, &trial.excess, old);
     trial.runs = false;
     esi_drop_outside(trial.via);

@@ -8,7 +8,7 @@
 #include "upgrade/canary/subject.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/canary/children.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/trial/killed_trials.h"
 
@@ -81,11 +81,11 @@ static bool trial_needs_control(const struct trial *t)
 static es_err trial_poll(struct trial *t)
 {
     es_sleep(POLL_MS);
-    if (esi_release_alarm() == ESI_ALARM_ASKED)
+    if (esi_trial_is_cancelled())
         return es_fail(ES_EPROTO, "it was rolled back by command");
-    if (esi_release_alarm_is_raised())
+    if (esi_trial_is_falling_back())
         return es_fail(ES_ECLOSED, "the node is rolling back to its known good version");
-    if (esi_release_has_spared_supervisor())
+    if (esi_trial_has_spared_supervisor())
         return es_fail(ES_ECLOSED,
                        "a supervisor would have given up, perhaps because of the canary: see the log");
     esi_killed_trials_update();
@@ -227,7 +227,7 @@ es_err esi_canary_run(const struct esi_release_request *request, struct esi_upgr
     const es_pid pid = subject_find(request);
     esi_assert(!subject); /* esi_canary_end() follows each trial */
     subject = subject_of(pid);
-    esi_release_set_has_canary(true);
+    esi_trial_set_canary(true);
     es_err error = subject->open(pid, request, subject_find_spec(pid));
     if (error != ES_OK)
         return esi_fail_within(error, "no proxy for %s", request->service);
@@ -249,7 +249,5 @@ void esi_canary_end(bool takes_new)
         return;
     subject->close(takes_new);
     subject = NULL;
-    esi_release_set_has_canary(false);
-    if (esi_release_alarm() == ESI_ALARM_ASKED)
-        esi_release_end_alarm(ESI_ALARM_NONE);
+    esi_trial_set_canary(false);
 }

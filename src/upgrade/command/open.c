@@ -29,15 +29,12 @@
 #include "upgrade/trial/killed_trials.h"
 #include "upgrade/release/notes.h"
 #include "upgrade/release/operators.h"
-#include "upgrade/trial/scores.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/starts.h"
 #include "upgrade/release/state.h"
 #include "upgrade/trial/trial_file.h"
 #include "upgrade/restart/successor.h"
-#include "upgrade/trial/control.h"
-#include "upgrade/trial/promotion.h"
-#include "upgrade/trial/responses.h"
+#include "upgrade/trial/lifecycle.h"
 #include "proc/call/timeout.h"
 #include "proc/node/hooks.h"
 #include "proc/node/stages.h"
@@ -213,12 +210,7 @@ static es_err open_load_first(void)
     }
     open_log_unused_option(version->name);
     esi_starts_begin(version, has_older);
-    esi_scores_begin(version);
-    esi_release_set_on_trial(strcmp(version->name, esi_release_good()) != 0);
-    if (esi_release_is_on_trial())
-        esi_killed_trials_begin(version->name);
-    else
-        esi_release_begin_short_run();
+    esi_trial_start(version);
     esi_version_make_current(version);
     es_log(ES_LOG_NOTICE, "release: %s starts in version %s", version->application->name, version->name);
     esi_trial_file_read();
@@ -240,14 +232,9 @@ static es_err open_clear(void)
         error = esi_versions[i].end ? esi_version_unload(&esi_versions[i], &obstacle) : ES_OK;
     esi_release_close_files();
     esi_starts_set_was_up(false);
-    esi_release_clear_alarm();
-    esi_baseline_set(NULL);
-    esi_control_clear();
     esi_attempts_open();
     esi_release_notes_clear_history();
-    esi_promotion_count_work(NULL);
-    esi_responses_end_period(ESI_RESPONSES_OF_REPLACED);
-    esi_responses_inherit();
+    esi_trial_open();
     return error;
 }
 
@@ -423,7 +410,7 @@ int es_release_run(const es_release_options *options, es_args args, const es_opt
         return status;
     }
     /* If a good version does not start, the machine is the likely cause. That does not count as a crash. */
-    if (status != 0 && run.program.application && (esi_starts_was_up() || esi_release_is_on_trial()))
+    if (status != 0 && run.program.application && (esi_starts_was_up() || esi_version_is_on_trial()))
         esi_release_node_crashes();
     return status;
 }

@@ -3,11 +3,10 @@
 #include <string.h>
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/lifecycle.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
-#include "upgrade/trial/trial_file.h"
 #include "upgrade/trial/peers.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/trial/responses.h"
@@ -19,12 +18,11 @@ es_err esi_command_promote(const struct esi_release_request *request)
     const struct esi_version *current = esi_version_current;
     if (request && request->command.version && strcmp(request->version, current->name) != 0)
         return es_fail(ES_EINVAL, "version %s runs, not %s: upgrade first", current->name, request->version);
-    if (request && esi_release_is_on_trial() && !request->command.unchecked && esi_peers_check() != ES_OK)
+    if (request && esi_version_is_on_trial() && !request->command.unchecked && esi_peers_check() != ES_OK)
         return esi_fail_within(
             ES_EBUSY, "version %s stays on trial until all nodes run it (--unchecked overrides that)",
             current->name);
-    const bool was_on_trial = esi_release_is_on_trial();
-    if (request && was_on_trial && esi_responses_check())
+    if (request && esi_version_is_on_trial() && esi_responses_check())
         esi_release_warn(current->name, "errors", "warning: version %s has excess errors", current->name);
     esi_change_version_back_up_record();
     esi_record_promote(&esi_release_record, current->name);
@@ -32,12 +30,7 @@ es_err esi_command_promote(const struct esi_release_request *request)
     if (error != ES_OK)
         return error;
     esi_release_forget_crashes();
-    esi_release_set_on_trial(false);
-    esi_release_end_alarm(ESI_ALARM_NONE);
-    esi_promotion_reset();
-    esi_responses_end_period(was_on_trial ? ESI_RESPONSES_OF_PROMOTED : ESI_RESPONSES_OF_GOOD);
-    esi_release_set_left(NULL);
-    esi_trial_file_forget();
+    esi_trial_promote();
     esi_release_log("version %s is known good", current->name);
     return ES_OK;
 }
@@ -45,10 +38,10 @@ es_err esi_command_promote(const struct esi_release_request *request)
 int64_t esi_upgrade_check_trial(void)
 {
     int64_t wait_ms = ES_INFINITY;
-    if (!esi_release_is_on_trial() || esi_release_alarm() != ESI_ALARM_NONE || !esi_promotion_check(&wait_ms))
+    if (esi_trial_state().phase != ESI_TRIAL_ON_TRIAL || !esi_promotion_check(&wait_ms))
         return wait_ms;
     /* The alarm may be raised while the peers are asked. */
-    if (!esi_peers_poll() || esi_release_alarm() != ESI_ALARM_NONE || esi_command_promote(NULL) == ES_OK)
+    if (!esi_peers_poll() || esi_trial_is_falling_back() || esi_command_promote(NULL) == ES_OK)
         return wait_ms;
     es_log(ES_LOG_ERROR, "release: version %s stays on trial: the record cannot be written",
            esi_version_current->name);

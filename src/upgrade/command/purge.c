@@ -7,6 +7,7 @@
 #include "upgrade/load/holders.h"
 #include "upgrade/load/setup.h"
 #include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/state.h"
 #include "upgrade/switch/changeover.h"
@@ -251,7 +252,7 @@ static bool purge_stop_at_first(es_pid pid, enum esi_hold hold, void *context)
 /* A rollback may need the conversions of the versions in between. */
 static bool purge_is_needed_for_rollback(const struct esi_version *version)
 {
-    return version->is_on_a_route && esi_release_is_on_trial();
+    return version->is_on_a_route && esi_version_is_on_trial();
 }
 
 static bool purge_finds_holder(const struct esi_version *version, enum esi_holders_scope scope)

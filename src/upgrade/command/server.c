@@ -18,7 +18,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/command/handler.h"
 #include "upgrade/command/request.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/operators.h"
 #include "upgrade/release/state.h"
@@ -91,9 +91,7 @@ static es_err session_run_while_busy(es_pid client, es_ref tag, const struct esi
         return ES_OK;
     }
     const es_atom before = es_release_version();
-    esi_enter();
-    esi_release_raise_alarm(ESI_ALARM_ASKED);
-    esi_leave();
+    esi_trial_set_cancelled(true);
     es_ref other = es_monitor(engset_release_command);
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, other, ES_ANY, ES_ANY, ES_ANY)) {

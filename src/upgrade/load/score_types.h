@@ -35,6 +35,8 @@ struct esi_scores {
     _Atomic int64_t since_ns; /* when the version became current, or a candidate; active time */
     _Atomic int64_t counts[ESI_SCORES];
     _Atomic uint64_t failing_supervisor; /* the last one that could not restart a child; 0: none */
+    _Atomic uint64_t last_timed_out;     /* the pid id of the last server that has had a timeout */
+    _Atomic uint64_t last_failure;       /* an atom: the cause of the last failure */
     struct esi_kinds kinds;              /* under the lock of esi_baseline */
     /* By the index of a kind in the baseline: this version has no function of that name. */
     _Atomic(bool) lacks_function[ESI_KINDS_MAX];

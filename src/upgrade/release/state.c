@@ -6,7 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "proc/schedule/schedule.h"
 #include "upgrade/release/operators.h"
+
+ES_ATOMS(wake_up);
 
 enum { TRIAL_MS = 600000, TRIAL_REDUCTIONS = 10000 };
 
@@ -66,4 +69,13 @@ const char *esi_release_left(void)
 void esi_release_set_left(const char *version)
 {
     snprintf(left, sizeof left, "%s", version ?: "");
+}
+
+void esi_release_wake_handler(void)
+{
+    struct esi_message *message;
+    if (esi_message_copy(es_from_atom(wake_up), &message) != ES_OK)
+        return; /* the handler does that work at its next check */
+    if (!esi_signal_push(esi_release_handler, message))
+        esi_message_free(message);
 }

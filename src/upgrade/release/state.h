@@ -31,4 +31,7 @@ void esi_release_set_left(const char *version);
 /* The pid id of the release handler (seq_cst). Only command/server.c sets it. */
 extern _Atomic(uint64_t) esi_release_handler;
 
+/* Makes the handler do its periodic work now. Any thread, in the runtime. */
+void esi_release_wake_handler(void);
+
 #endif

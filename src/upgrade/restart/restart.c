@@ -27,13 +27,12 @@
 #include "proc/process/process.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/attempts_io.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
 #include "upgrade/restart/successor.h"
-#include "upgrade/trial/control.h"
 #include "upgrade/trial/peers.h"
 #include "upgrade/trial/responses.h"
 
@@ -474,8 +473,7 @@ static es_err restart_run(const struct esi_release_request *request)
     drain.deadline_ns =
         es_now_ns() + (request->command.timeout_ms ? request->command.timeout_ms : DRAIN_MS) * ESI_NS_PER_MS;
     esi_release_leave_files();
-    esi_control_clear();
-    esi_release_set_on_trial(false);
+    esi_trial_step(ESI_TRIAL_EVENT_END, ESI_TRIAL_RULE_NONE);
     drain_set_successor(l.pid);
     snprintf(result, sizeof result, "version %s runs in the OS process %d; the old one, %d, drains as %s",
              request->version, (int)l.pid, (int)getpid(), old_name);

@@ -5,7 +5,7 @@
 #include <engset/logger.h>
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/steps/subtree.h"
 
 /* A process that has exited needs no step: its successor starts in the current version. */
@@ -56,7 +56,7 @@ bool esi_step_await_retry(const struct esi_upgrade_plan *plan, const struct esi_
     enum { RETRIES = 3, FIRST_PAUSE_MS = 100 };
     if (error != ES_EINVAL || failures > RETRIES || plan->is_strict || esi_step_may_fail(plan, step))
         return false;
-    if (step->child->fate != ESI_FATE_ADDED || esi_release_alarm_is_raised())
+    if (step->child->fate != ESI_FATE_ADDED || esi_trial_interrupts_command())
         return false;
     if (!esi_subtree_visit(plan, step->child->change->specs[ESI_AFTER], spec_is_repeatable, 0))
         return false;

@@ -4,7 +4,7 @@
 #include <engset/link.h>
 #include "listener/http_hooks.h"
 #include "proc/process/kin.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 
 enum { POLL_MS = 5 };
 
@@ -28,7 +28,7 @@ bool esi_running_requests_await(const struct esi_upgrade_plan *plan)
             !esi_version_is_http_request(info.function))
             continue;
         while (request_is_awaited(process.pid)) {
-            if (esi_release_alarm_is_raised())
+            if (esi_trial_interrupts_command())
                 return true;
             if (es_now_ns() >= deadline_ns)
                 return false;

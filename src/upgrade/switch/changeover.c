@@ -17,6 +17,7 @@
 #include "upgrade/switch/process_name.h"
 #include "upgrade/switch/member_safe_point.h"
 #include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/client_output.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
@@ -355,15 +356,15 @@ static void note_ended_members(void)
         check_late((enum esi_member_state)state, false);
 }
 
-/* Returns true if the version that was just committed has already raised an alarm. ESI_ALARM_HEALTH does not
+/* Returns true if the version that was just committed has already raised an alarm. ESI_TRIAL_RULE_HEALTH does not
  * count: the release handler raises it itself, between commands, so it never arises during a wait here.
  * During a change it concerns the version that the node leaves. */
 static bool fall_back_is_pending(void)
 {
-    return change->phase == ESI_CHANGE_COMMITTED && !change->is_forced &&
-           (esi_release_alarm() == ESI_ALARM_CRASHES || esi_release_alarm() == ESI_ALARM_INTENSITY ||
-            esi_release_alarm() == ESI_ALARM_TIMEOUTS || esi_release_alarm() == ESI_ALARM_FAILURES ||
-            esi_release_alarm() == ESI_ALARM_HANG);
+    const struct esi_trial_state state = esi_trial_state();
+    if (change->phase != ESI_CHANGE_COMMITTED || change->is_forced || state.phase != ESI_TRIAL_FALLING_BACK)
+        return false;
+    return state.rule != ESI_TRIAL_RULE_HEALTH && state.rule != ESI_TRIAL_RULE_KIND;
 }
 
 /* Waits as long as members finish. One that is in a long callback is left behind. */

@@ -1,131 +1,32 @@
-/* alarm.c - counts crashes, timeouts and failures by version, and raises the alarm that starts a fall-back. */
+/* alarm.c - attributes crashes, timeouts and failures to a version, and applies the rules to their counts.
+ *
+ * Each hook reads the state of the trial before it compares a version with the current one: I4 of trial.h. */
 #include "upgrade/trial/alarm.h"
 
 #include <engset/link.h>
 #include <engset/match.h>
-#include "base/assert.h"
-#include "platform/clock.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/report.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
-#include "upgrade/trial/scores.h"
-#include "upgrade/release/state.h"
 #include "upgrade/trial/kinds.h"
+#include "upgrade/trial/scores.h"
+#include "upgrade/trial/trial.h"
 
-ES_ATOMS(wake_up);
-
-static _Atomic(bool) is_on_trial, is_lenient, has_canary, has_spared, has_failed_control;
-static _Atomic(enum esi_alarm) alarm_state, control_rule;
-static _Atomic(uint64_t) timed_out;      /* a pid id */
-static _Atomic(uint64_t) last_failure;   /* an atom */
-static _Atomic int64_t killing_until_ns; /* until then no supervisor gives up: the node kills its children */
-
-void esi_release_clear_alarm(void)
+/* Adds 1 to a score, and raises the alarm for `rule` if that is now too far above the baseline. */
+static void alarm_count(struct esi_version *version, enum esi_score score, enum esi_trial_rule rule)
 {
-    is_on_trial = false;
-    esi_release_end_alarm(ESI_ALARM_NONE);
-    killing_until_ns = 0;
-    is_lenient = false;
-    has_canary = false;
-}
-
-void esi_release_set_has_canary(bool value)
-{
-    has_spared = false;
-    has_canary = value;
-}
-
-bool esi_release_has_spared_supervisor(void)
-{
-    return has_spared;
-}
-
-void esi_release_set_lenient(bool value)
-{
-    is_lenient = value;
-}
-
-void esi_release_set_on_trial(bool value)
-{
-    is_on_trial = value;
-}
-
-bool esi_release_is_on_trial(void)
-{
-    return is_on_trial;
-}
-
-void esi_release_set_control(enum esi_alarm rule)
-{
-    control_rule = rule;
-    has_failed_control = false;
-}
-
-bool esi_release_has_failed_control(void)
-{
-    return has_failed_control;
-}
-
-bool esi_release_applies_rule(enum esi_alarm rule)
-{
-    return is_on_trial || control_rule == rule;
-}
-
-static bool rule_applies(enum esi_alarm rule, const struct esi_version *version)
-{
-    return version == esi_version_current && esi_release_applies_rule(rule);
-}
-
-es_pid esi_release_last_timed_out(void)
-{
-    return (es_pid){.id = timed_out};
-}
-
-es_atom esi_release_last_failure(void)
-{
-    return (es_atom){.w = last_failure};
-}
-
-enum esi_alarm esi_release_alarm(void)
-{
-    return alarm_state;
-}
-
-static bool alarm_is_raised(enum esi_alarm state)
-{
-    return state != ESI_ALARM_NONE && state != ESI_ALARM_STUCK;
-}
-
-bool esi_release_alarm_is_raised(void)
-{
-    return alarm_is_raised(alarm_state);
-}
-
-void esi_release_end_alarm(enum esi_alarm outcome)
-{
-    const enum esi_alarm before = atomic_exchange(&alarm_state, outcome);
-    esi_assert(!alarm_is_raised(outcome));
-    esi_assert(outcome == ESI_ALARM_NONE || alarm_is_raised(before));
-}
-
-void esi_release_raise_alarm(enum esi_alarm cause)
-{
-    enum esi_alarm none = ESI_ALARM_NONE;
-    struct esi_message *message;
-    esi_assert(alarm_is_raised(cause));
-    const bool is_control = !is_on_trial && cause == control_rule;
-    const bool is_first = is_control ? !atomic_exchange(&has_failed_control, true)
-                                     : atomic_compare_exchange_strong(&alarm_state, &none, cause);
-    if (!is_first)
+    const struct esi_trial_state state = esi_trial_state();
+    esi_score_add(version, score);
+    if (version != esi_version_current || !esi_trial_applies(state, rule))
         return;
-    if (esi_message_copy(es_from_atom(wake_up), &message) != ES_OK)
-        return; /* the handler finds the alarm at its next check */
-    if (!esi_signal_push(esi_release_handler, message))
-        esi_message_free(message);
+    if (esi_verdict_crashes_too_often(esi_score_of(version, score), esi_score_of_baseline(score)))
+        esi_trial_raise_alarm(state, rule);
 }
+
+/* ---- crashes ---- */
 
 /* A process that traps exits may end itself with the reason of an exit signal. */
 static bool is_crash(es_term reason)
@@ -180,127 +81,139 @@ static void alarm_count_kind(const struct esi_process *self, struct esi_version 
     if (!esi_kind_of(reason, functions[0], functions[1], &kind))
         return;
     esi_kinds_add(version, &kind);
-    if (!rule_applies(ESI_ALARM_KIND, version) || alarm_state != ESI_ALARM_NONE)
+    const struct esi_trial_state state = esi_trial_state();
+    if (version != esi_version_current)
         return;
-    if (is_on_trial ? esi_kinds_blame(version, &kind) : esi_kinds_repeats_verdict(version, &kind))
-        esi_release_raise_alarm(ESI_ALARM_KIND);
+    bool is_broken = false;
+    if (state.phase == ESI_TRIAL_ON_TRIAL)
+        is_broken = esi_kinds_blame(version, &kind);
+    else if (state.phase == ESI_TRIAL_CONTROL && state.rule == ESI_TRIAL_RULE_KIND)
+        is_broken = esi_kinds_repeats_verdict(version, &kind);
+    if (is_broken)
+        esi_trial_raise_alarm(state, ESI_TRIAL_RULE_KIND);
+}
+
+/* NULL: the crash is not that of a version. */
+static struct esi_version *version_of_crash(const struct esi_process *self)
+{
+    struct esi_version *version = version_of_fault();
+    if (!version && !self->has_behaviour)
+        version = esi_version_at((uintptr_t)self->react);
+    return version ?: esi_version_at((uintptr_t)self->function);
 }
 
 void esi_release_crashed(const struct esi_process *self, es_term reason)
 {
-    if (!esi_version_current || is_lenient || !is_crash(reason) || self->defers_frees ||
-        is_due_to_pause(reason))
+    if (!esi_version_current || esi_trial_is_lenient())
         return;
-    struct esi_version *version = version_of_fault();
-    if (!version && !self->has_behaviour)
-        version = esi_version_at((uintptr_t)self->react);
-    if (!version)
-        version = esi_version_at((uintptr_t)self->function);
+    if (!is_crash(reason) || self->defers_frees || is_due_to_pause(reason))
+        return;
+    struct esi_version *version = version_of_crash(self);
     if (!version)
         return;
-    version->scores.counts[ESI_SCORE_VIOLATIONS] +=
-        es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
-    version->scores.counts[ESI_SCORE_CRASHES]++;
-    if (rule_applies(ESI_ALARM_CRASHES, version) &&
-        esi_verdict_crashes_too_often(esi_score_of(version, ESI_SCORE_CRASHES),
-                                      esi_score_of_baseline(ESI_SCORE_CRASHES)))
-        esi_release_raise_alarm(ESI_ALARM_CRASHES);
+    if (es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol))
+        esi_score_add(version, ESI_SCORE_VIOLATIONS);
+    alarm_count(version, ESI_SCORE_CRASHES, ESI_TRIAL_RULE_CRASHES);
     alarm_count_kind(self, version, reason);
 }
 
 /* After a restart the kinds of the known good version are unknown, so no kind is new. */
+static bool alarm_blames_new_kind(void)
+{
+    const struct esi_trial_state state = esi_trial_state();
+    const struct esi_version *current = esi_code_hooks.has_versions ? esi_version_current : NULL;
+    if (!current)
+        return false;
+    if (state.phase == ESI_TRIAL_ON_TRIAL && esi_baseline.is_known && esi_kinds_blame_new(current)) {
+        esi_trial_raise_alarm(state, ESI_TRIAL_RULE_KIND);
+        return true;
+    }
+    return esi_trial_is_falling_back();
+}
+
 bool es_release_falls_back(void)
 {
     if (!esi_enter())
         return false;
-    const struct esi_version *current = esi_code_hooks.has_versions ? esi_version_current : NULL;
-    const bool may_blame = current && is_on_trial && alarm_state == ESI_ALARM_NONE && esi_baseline.is_known;
-    const bool blames = may_blame && esi_kinds_blame_new(current);
-    if (blames)
-        esi_release_raise_alarm(ESI_ALARM_KIND);
+    const bool falls_back = alarm_blames_new_kind();
     esi_leave();
-    return blames || (current && is_on_trial && esi_release_alarm_is_raised());
+    return falls_back;
 }
+
+/* ---- timeouts and failures ---- */
 
 void esi_release_timed_out(uint64_t server, bool is_call)
 {
     es_info info;
-    if (!esi_version_current || is_lenient || (is_call && esi_pause_is_recent()) ||
-        !es_process_info((es_pid){.id = server}, &info))
+    if (!esi_version_current || esi_trial_is_lenient() || (is_call && esi_pause_is_recent()))
+        return;
+    /* Calls of a good version time out, too: without its rate they prove nothing. */
+    if (is_call && esi_version_is_on_trial() && !esi_baseline.is_known)
+        return;
+    if (!es_process_info((es_pid){.id = server}, &info))
         return;
     struct esi_version *version = esi_release_version_of(info.function);
-    /* Calls of a good version time out, too: without its rate they prove nothing. */
-    if (!version || (is_call && is_on_trial && !esi_baseline.is_known))
+    if (!version)
         return;
-    esi_score_add(version, ESI_SCORE_TIMEOUTS);
-    if (!rule_applies(ESI_ALARM_TIMEOUTS, version))
-        return;
-    timed_out = server;
-    if (esi_verdict_crashes_too_often(esi_score_of(version, ESI_SCORE_TIMEOUTS),
-                                      esi_score_of_baseline(ESI_SCORE_TIMEOUTS)))
-        esi_release_raise_alarm(ESI_ALARM_TIMEOUTS);
-}
-
-static void alarm_count_failure(struct esi_version *current, es_atom cause)
-{
-    esi_score_add(current, ESI_SCORE_FAILURES);
-    if (!rule_applies(ESI_ALARM_FAILURES, current))
-        return;
-    last_failure = cause.w ? cause.w : es_am_undefined.w;
-    if (esi_verdict_crashes_too_often(esi_score_of(current, ESI_SCORE_FAILURES),
-                                      esi_score_of_baseline(ESI_SCORE_FAILURES)))
-        esi_release_raise_alarm(ESI_ALARM_FAILURES);
+    version->scores.last_timed_out = server;
+    alarm_count(version, ESI_SCORE_TIMEOUTS, ESI_TRIAL_RULE_TIMEOUTS);
 }
 
 void es_release_count_failure(es_atom version, es_atom cause)
 {
     esi_enter();
     struct esi_version *current = esi_version_current;
-    if (current && !is_lenient && es_atom_equal(current->atom, version) && !esi_pause_is_recent())
-        alarm_count_failure(current, cause);
+    if (current && es_atom_equal(current->atom, version) && !esi_trial_is_lenient() &&
+        !esi_pause_is_recent()) {
+        current->scores.last_failure = cause.w ?: es_am_undefined.w;
+        alarm_count(current, ESI_SCORE_FAILURES, ESI_TRIAL_RULE_FAILURES);
+    }
     esi_leave();
 }
 
-void esi_release_delay_giving_up(void)
-{
-    enum { RESTARTS_MS = 5000 };
-    killing_until_ns = (int64_t)esi_deadline_in_ms(RESTARTS_MS);
-}
+/* ---- supervisors ---- */
 
 void esi_release_kill(es_pid pid)
 {
-    esi_release_delay_giving_up();
+    esi_trial_delay_giving_up();
     es_send_exit(pid, es_am_kill);
 }
 
 void esi_release_restart_failed(const void *address)
 {
     struct esi_version *version = esi_version_at((uintptr_t)address);
-    if (version && !is_lenient)
+    if (version && !esi_trial_is_lenient())
         version->scores.failing_supervisor = es_self().id;
+}
+
+static bool version_has_failed(const struct esi_version *version)
+{
+    const struct esi_scores *scores = &version->scores;
+    if (scores->failing_supervisor)
+        return true;
+    return scores->counts[ESI_SCORE_CRASHES] > 0 || scores->counts[ESI_SCORE_TIMEOUTS] > 0;
 }
 
 bool esi_release_goes_back(const void *address)
 {
+    const struct esi_trial_state state = esi_trial_state();
     const struct esi_version *version = esi_version_at((uintptr_t)address);
-    if (version && (is_lenient || (int64_t)esi_clock_now_ns() < killing_until_ns))
+    if (!version)
+        return false;
+    if (esi_trial_is_lenient() || esi_trial_delays_giving_up())
         return true;
-    if (has_canary && version == esi_version_current) {
-        has_spared = true;
+    if (version != esi_version_current)
+        return false;
+    if (esi_trial_spare_supervisor())
         return true;
-    }
-    /* That fails a control of any rule, which the node's end would cut short. The supervisor awaits the withdrawal. */
-    const enum esi_alarm rule = is_on_trial ? ESI_ALARM_INTENSITY : control_rule;
-    if (rule == ESI_ALARM_NONE || !version || version != esi_version_current)
+    if (state.phase == ESI_TRIAL_GOOD || state.phase == ESI_TRIAL_STUCK)
         return false;
     /* Crashes after a pause are not counted, but a fall-back is still better than the node's end. */
-    const bool has_failed =
-        version->scores.failing_supervisor ||
-        version->scores.counts[ESI_SCORE_CRASHES] + esi_score_of(version, ESI_SCORE_TIMEOUTS).count > 0;
-    if (!has_failed && !esi_pause_is_recent())
+    if (!version_has_failed(version) && !esi_pause_is_recent())
         return false;
+    /* The node's end would cut a control short. So a control of any rule fails, and the supervisor awaits its result. */
     esi_enter();
-    esi_release_raise_alarm(rule);
+    esi_trial_raise_alarm(state, esi_phase_is_control(state.phase) ? state.rule : ESI_TRIAL_RULE_INTENSITY);
     esi_leave();
-    return alarm_state != ESI_ALARM_STUCK;
+    return true;
 }

@@ -4,6 +4,7 @@
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 #include "platform/clock.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/release/attempts_io.h"
@@ -13,6 +14,7 @@
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/trial/promotion.h"
+#include "upgrade/trial/trial.h"
 
 /* An updater that retries a bad version during each outage must come to an end. */
 enum { WITHDRAWALS_MAX = 2 };
@@ -20,31 +22,28 @@ enum { WITHDRAWALS_MAX = 2 };
 #define CONTROL_NS (60 * (int64_t)ESI_NS_PER_S)
 
 static struct {
-    const struct esi_version *good; /* NULL: there is no control */
-    enum esi_alarm rule;
+    struct esi_refusal refusal; /* that is in question; its version "": none */
     int64_t end_ns, poll_ns;
-    struct esi_refusal refusal;
 } control;
 
-void esi_control_begin(const char *refused, enum esi_alarm rule)
+void esi_control_begin(const struct esi_version *refused)
 {
-    if (esi_attempts_read(ESI_ATTEMPT_WITHDRAWAL, refused) >= WITHDRAWALS_MAX)
+    const struct esi_trial_state state = esi_trial_state();
+    esi_assert(esi_phase_is_control(state.phase));
+    if (esi_attempts_read(ESI_ATTEMPT_WITHDRAWAL, refused->name) >= WITHDRAWALS_MAX)
         return;
-    control.good = esi_version_current;
-    control.rule = rule;
     control.poll_ns = 0;
     control.end_ns = esi_active_now_ns() + CONTROL_NS;
-    if (rule == ESI_ALARM_HANG) /* one that begins in that minute shows only later */
+    if (state.rule == ESI_TRIAL_RULE_HANG) /* one that begins in that minute shows only later */
         control.end_ns += esi_promotion_hang_ns();
-    snprintf(control.refusal.version, sizeof control.refusal.version, "%s", refused);
+    snprintf(control.refusal.version, sizeof control.refusal.version, "%s", refused->name);
     snprintf(control.refusal.reason, sizeof control.refusal.reason, "%s",
-             esi_record_refusal(&esi_release_record, refused));
+             esi_record_refusal(&esi_release_record, refused->name));
 }
 
 void esi_control_clear(void)
 {
-    control.good = NULL;
-    esi_release_set_control(ESI_ALARM_NONE);
+    *control.refusal.version = '\0';
 }
 
 /* The withdrawal is counted first, so that no kill allows a third one. */
@@ -63,44 +62,46 @@ static void control_withdraw(void)
     esi_release_note_set(ESI_NOTE_WITHDRAWN,
                          "the refusal of version %s is withdrawn: the known good version %s has failed in "
                          "the same way, as in an outage. Upgrade again when that has ended",
-                         version, control.good->name);
+                         version, esi_version_current->name);
 }
 
 /* The other rules count events, and need no polling. */
-static void control_poll(void)
+static void control_poll(enum esi_trial_rule rule)
 {
-    if (control.rule == ESI_ALARM_HEALTH)
+    if (rule == ESI_TRIAL_RULE_HEALTH)
         esi_health_poll();
-    if (control.rule == ESI_ALARM_HANG) {
+    if (rule == ESI_TRIAL_RULE_HANG) {
         esi_hang_scan();
         esi_hang_check(esi_promotion_hang_ns());
     }
 }
 
-static bool control_is_over(void)
+void esi_control_settle(void)
 {
-    if (esi_version_current != control.good || esi_release_is_on_trial())
-        return true;
-    return esi_release_has_failed_control() || esi_active_now_ns() >= control.end_ns;
+    const enum esi_trial_phase phase = esi_trial_state().phase;
+    const bool has_failed = phase == ESI_TRIAL_CONTROL_FAILED;
+    const bool has_refusal = *control.refusal.version;
+    if (!esi_phase_is_control(phase))
+        return;
+    if (has_refusal && !has_failed && esi_active_now_ns() < control.end_ns)
+        return;
+    if (has_refusal && has_failed)
+        control_withdraw();
+    esi_health_reset();
+    esi_control_clear();
+    esi_trial_step(ESI_TRIAL_EVENT_END, ESI_TRIAL_RULE_NONE);
 }
 
 int64_t esi_control_check(void)
 {
-    if (!control.good) {
-        esi_control_clear(); /* a fallback may have ended without a refusal */
+    esi_control_settle();
+    const struct esi_trial_state state = esi_trial_state();
+    if (!esi_phase_is_control(state.phase))
         return ES_INFINITY;
-    }
-    if (control_is_over()) {
-        if (esi_release_has_failed_control())
-            control_withdraw();
-        esi_health_reset();
-        esi_control_clear();
-        return ES_INFINITY;
-    }
     const int64_t period_ms = esi_promotion_period_ms();
     if (es_now_ns() >= control.poll_ns) {
         control.poll_ns = es_deadline_in_ms(period_ms);
-        control_poll();
+        control_poll(state.rule);
     }
     esi_active_watch(period_ms);
     return period_ms;

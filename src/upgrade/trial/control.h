@@ -8,17 +8,20 @@
 #ifndef UPGRADE_TRIAL_CONTROL_H
 #define UPGRADE_TRIAL_CONTROL_H
 
-#include "upgrade/trial/alarm.h"
+#include "upgrade/load/version.h"
 
-/* The node has fallen back from `refused` because of `rule`, and has recorded the refusal. The caller has called
- * esi_release_set_control() before the fallback. */
-void esi_control_begin(const char *refused, enum esi_alarm rule);
+/* The node has fallen back from `refused`, and has recorded the refusal. Without this call, the phase of the control
+ * ends at the next check. */
+void esi_control_begin(const struct esi_version *refused);
 
-/* Runs the checks that are due, and withdraws the refusal or ends the control. Returns the time until the next call,
- * or ES_INFINITY. Call it after each fallback and each command. */
+/* Ends the control if it is decided or its time is over, and withdraws the refusal if that is due. */
+void esi_control_settle(void);
+
+/* Does the same, and runs the checks that are due. Returns the time until the next call, or ES_INFINITY. Call it after
+ * each fallback and each command. */
 int64_t esi_control_check(void);
 
-/* Forgets the control of an earlier node. */
+/* Forgets the refusal of an earlier control. */
 void esi_control_clear(void);
 
 #endif

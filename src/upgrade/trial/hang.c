@@ -11,7 +11,7 @@
 #include "proc/schedule/active_time.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/switch/member_safe_point.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/record.h"
 #include "upgrade/trial/scores.h"
 #include "proc/call/call.h"
@@ -87,11 +87,12 @@ es_pid esi_hang_since(int64_t time_ns)
 /* In the runtime. A probe may arrive when the callback has returned, or the trial is over. */
 static void hang_alarm(es_pid pid, bool has_input)
 {
-    if (!esi_release_applies_rule(ESI_ALARM_HANG) || !hang_is_in_callback(pid))
+    const struct esi_trial_state state = esi_trial_state();
+    if (!esi_trial_applies(state, ESI_TRIAL_RULE_HANG) || !hang_is_in_callback(pid))
         return;
     hanging = pid.id;
     is_for_input = has_input;
-    esi_release_raise_alarm(ESI_ALARM_HANG);
+    esi_trial_raise_alarm(state, ESI_TRIAL_RULE_HANG);
 }
 
 static bool process_has_attachment(const struct esi_process *p, uint64_t kind)

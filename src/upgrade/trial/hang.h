@@ -14,7 +14,7 @@ void esi_hang_scan(void);
 /* Returns a process that has been in its callback from `time_ns` until the last scan. ES_NO_PID: none. */
 es_pid esi_hang_since(int64_t time_ns);
 
-/* Raises ESI_ALARM_HANG if a call waits behind a callback that has run for `limit_ns`. That covers the
+/* Raises the alarm if a call waits behind a callback that has run for `limit_ns`. That covers the
  * callers whose timeouts this node does not see: those of other nodes, and those without a time limit. The input of
  * several connections counts as well, unless their callbacks wait for a descriptor, a call or a blocking job, or keep
  * trying. */

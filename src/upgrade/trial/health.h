@@ -10,7 +10,7 @@ void esi_health_reset(void);
 /* Starts a check if none runs, and ends one that is overdue. */
 void esi_health_poll(void);
 
-/* Takes each DOWN message of the handler. The third failure in a row raises ESI_ALARM_HEALTH. */
+/* Takes each DOWN message of the handler. The third failure in a row raises the alarm. */
 void esi_health_on_down(es_ref monitor, es_term reason);
 
 /* True: the version has no check, or the last one has passed. */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "platform/clock.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/attempts_io.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
@@ -65,7 +65,7 @@ static bool version_is_counted(const struct esi_version *version)
 
 void esi_killed_trials_update(void)
 {
-    const bool is_on_trial = esi_release_is_on_trial() && version_is_counted(esi_version_current);
+    const bool is_on_trial = esi_version_is_on_trial() && version_is_counted(esi_version_current);
     const bool is_tried = is_on_trial || version_is_counted(esi_version_candidate);
     if (!is_tried || es_now_ns() >= counted_until_ns)
         killed_trials_forget();

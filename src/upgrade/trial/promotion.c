@@ -14,7 +14,7 @@
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/trial/responses.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/notes.h"
 #include "upgrade/trial/scores.h"
 #include "upgrade/release/state.h"
@@ -137,7 +137,7 @@ static bool promotion_is_due(const struct esi_version *version)
     const es_pid busy = esi_hang_since(promotion.ready_ns);
     if (!es_pid_is_none(busy) && promotion.ready_ns < now_ns && !promotion.has_warned)
         promotion_warn(busy);
-    return es_pid_is_none(busy) && esi_release_alarm() == ESI_ALARM_NONE;
+    return es_pid_is_none(busy) && !esi_trial_is_falling_back();
 }
 
 bool esi_promotion_check(int64_t *wait_ms)

@@ -11,7 +11,7 @@
 #include "proc/node/hooks.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/load/version.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/notes.h"
 
 struct watch {
@@ -137,7 +137,7 @@ char *esi_responses_describe(void)
         if (!name)
             continue;
         struct esi_errors good = listeners[i].old;
-        if (!esi_release_is_on_trial())
+        if (!esi_version_is_on_trial())
             good = errors_add(good, listener_read(i));
         end += snprintf(end, LINE_BYTES, "%d %lld %lld %s\n", view, (long long)good.calls,
                         (long long)good.errors, name);

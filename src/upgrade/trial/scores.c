@@ -18,6 +18,8 @@ static void scores_copy(struct esi_scores *to, const struct esi_scores *from)
     for (enum esi_score score = 0; score < ESI_SCORES; score++)
         to->counts[score] = from->counts[score];
     to->failing_supervisor = from->failing_supervisor;
+    to->last_timed_out = from->last_timed_out;
+    to->last_failure = from->last_failure;
     const uint32_t before = esi_uninterrupted_lock(&esi_baseline.lock);
     to->kinds = from->kinds;
     esi_uninterrupted_unlock(&esi_baseline.lock, before);

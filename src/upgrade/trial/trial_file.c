@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "proc/node/status.h"
-#include "upgrade/trial/alarm.h"
+#include "upgrade/trial/trial.h"
 #include "upgrade/release/notes.h"
 #include "upgrade/release/state.h"
 
@@ -48,7 +48,7 @@ void esi_trial_file_read(void)
     if (esi_node_is_simulated())
         return;
     trial_file_parse(in_file);
-    if (!*in_file || esi_release_is_on_trial() || esi_record_was_good(&esi_release_record, in_file))
+    if (!*in_file || esi_version_is_on_trial() || esi_record_was_good(&esi_release_record, in_file))
         return;
     esi_release_set_left(in_file);
     if (esi_record_refusal(&esi_release_record, in_file)) /* the log and the status have that already */
@@ -69,7 +69,7 @@ void esi_trial_file_forget(void)
 void esi_trial_file_update(void)
 {
     char path[PATH_BYTES], text[TEXT_BYTES];
-    const char *version = esi_release_is_on_trial() ? esi_version_current->name : "";
+    const char *version = esi_version_is_on_trial() ? esi_version_current->name : "";
     if (is_left || strcmp(version, in_file) == 0 || esi_node_is_simulated())
         return;
     snprintf(in_file, sizeof in_file, "%s", version);
