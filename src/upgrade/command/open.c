@@ -87,61 +87,28 @@ static es_err open_choose_first(char name[static ESI_VERSION_BYTES])
     return error;
 }
 
-/* Lists the versions that the node may start in, the best first. Returns their number.
- *
- * A script may pass the same --version at each start, long after later versions have replaced it. So the
- * named version comes before the earlier good ones only if it is new, and higher than the known good one. */
-static int open_list_candidates(const char *out[static ESI_GOOD_MAX + 1])
-{
-    const struct esi_record *record = &esi_release_record;
-    const char *named = esi_release_options.version;
-    const bool adds_named = named && !esi_record_was_good(record, named) && !esi_starts_have_failed();
-    const bool is_new =
-        adds_named && !esi_record_refusal(record, named) && strverscmp(named, esi_release_good()) > 0;
-    const int skipped = esi_starts_skip_unfinished();
-    int count = 0;
-    for (int back = skipped; skipped > 0 && back < record->good_count; back++)
-        out[count++] = esi_record_good(record, back);
-    out[count++] = esi_release_good();
-    if (is_new)
-        out[count++] = named;
-    for (int back = 1; back < (skipped ?: record->good_count); back++)
-        out[count++] = esi_record_good(record, back);
-    if (esi_release_crashed_good()) /* it has left the good ones, so `out` has a slot for it */
-        out[count++] = esi_release_crashed_good();
-    if (adds_named && !is_new)
-        out[count++] = named;
-    return count;
-}
-
-/* An update of Engset must not revive an earlier version of the application. So if the known good version needs
- * to be compiled again, this drops the earlier good ones from `first` on. Returns the new number of `names`. */
-static int open_drop_earlier(const char *names[], int first, int count)
-{
-    int kept = first;
-    for (int i = first; i < count; i++) {
-        if (names[i] == esi_release_options.version || names[i] == esi_release_crashed_good())
-            names[kept++] = names[i];
-    }
-    return kept;
-}
-
+/* An update of Engset must not revive an earlier version of the application. So once the known good version needs to be
+ * compiled again, the earlier good ones are passed over. */
 static es_err open_load_candidate(struct esi_version **out)
 {
-    char reason[ESI_DETAIL_BYTES];
-    const char *names[ESI_GOOD_MAX + 1];
-    int count = open_list_candidates(names);
-    for (int i = 0;; i++) {
-        const es_err error = esi_version_load(&esi_release_options, names[i], false, out);
+    char reason[ESI_DETAIL_BYTES] = "";
+    const struct esi_start_choice choice = esi_starts_choose();
+    bool may_load_earlier = true;
+    es_err error = ES_OK;
+    for (int i = 0; i < choice.count; i++) {
+        const struct esi_start_candidate *candidate = &choice.candidates[i];
+        if (candidate->is_earlier_good && !may_load_earlier)
+            continue;
+        if (error != ES_OK)
+            es_log(ES_LOG_ERROR, "release: %s; the node tries version %s", reason, candidate->name);
+        error = esi_version_load(&esi_release_options, candidate->name, false, out);
         if (error == ES_OK || error == ES_ENOMEM)
             return error;
         snprintf(reason, sizeof reason, "%s", es_last_detail());
-        if (strcmp(names[i], esi_release_good()) == 0 && strstr(reason, ESI_COMPILE_AGAIN))
-            count = open_drop_earlier(names, i + 1, count);
-        if (i + 1 == count)
-            return es_fail(error, "%s; --version can name another version", reason);
-        es_log(ES_LOG_ERROR, "release: %s; the node tries version %s", reason, names[i + 1]);
+        if (strcmp(candidate->name, esi_release_good()) == 0 && strstr(reason, ESI_COMPILE_AGAIN))
+            may_load_earlier = false;
     }
+    return es_fail(error, "%s; --version can name another version", reason);
 }
 
 /* Makes `name` the known good version. The handler writes a new one down when its application has started.

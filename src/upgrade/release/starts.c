@@ -17,14 +17,18 @@ enum { LINES_BYTES = 4096, LINE_BYTES = ESI_VERSION_BYTES + ESI_HASH_DIGITS + 4 
 
 static const char format[] = ESI_STARTS_FORMAT "\n";
 
-static const struct esi_version *started;
-static bool may_try_older; /* if the start of this node fails */
-static _Atomic(bool) was_up;
-static char failed[ESI_GOOD_MAX][ESI_VERSION_BYTES];
-static int failed_count;
-static char counted[ESI_VERSION_BYTES]; /* `attempts` has this start; "": it does not */
-static char skipped[ESI_GOOD_MAX][ESI_VERSION_BYTES];
-static int skipped_count;
+/* The start of this node. */
+static struct {
+    const struct esi_version *version;
+    bool may_try_older; /* if it fails */
+    _Atomic(bool) was_up;
+    char counted[ESI_VERSION_BYTES]; /* `attempts` has this start; "": it does not */
+} start;
+
+/* The starts of all nodes of one es_release_run(). */
+static struct {
+    struct esi_version_names failed, skipped;
+} run;
 
 struct starts {
     char path[PATH_MAX + 16];
@@ -98,109 +102,119 @@ bool esi_starts_find_newest(char out[static ESI_VERSION_BYTES])
 
 /* ---- starts that do not end ---- */
 
-/* After the first three attempts the count rises at each start of the node, and its parity chooses the version. The
- * choice holds for all nodes of one es_release_run(), or a failure of the older version would lead back to this one. */
-static bool starts_skips(const char *version)
+/* Counts each skip, so that the next start chooses the other version. Returns a version whose skip cannot be counted,
+ * or NULL. */
+static const char *starts_count_skips(const struct esi_start_choice *choice)
 {
-    for (int i = 0; i < skipped_count; i++) {
-        if (strcmp(skipped[i], version) == 0)
-            return true;
+    for (int back = 0; back < choice->skipped_count; back++) {
+        const char *name = esi_record_good(&esi_release_record, back);
+        if (esi_version_names_have(&run.skipped, name))
+            continue;
+        if (run.skipped.count == ESI_GOOD_MAX || !esi_attempts_add(ESI_ATTEMPT_START, name, 1))
+            return name;
+        snprintf(run.skipped.all[run.skipped.count++], ESI_VERSION_BYTES, "%s", name);
     }
-    const int64_t count = esi_attempts_read(ESI_ATTEMPT_START, version);
-    if (count < ESI_LOOP_COUNT || (count - ESI_LOOP_COUNT) % 2 == 1 || skipped_count == ESI_GOOD_MAX)
-        return false;
-    if (!esi_attempts_add(ESI_ATTEMPT_START, version, 1))
-        return false;
-    snprintf(skipped[skipped_count++], ESI_VERSION_BYTES, "%s", version);
-    return true;
+    return NULL;
 }
 
-int esi_starts_skip_unfinished(void)
+struct esi_start_choice esi_starts_choose(void)
 {
-    const struct esi_record *record = &esi_release_record;
-    int back = 0;
-    if (failed_count == 0)
-        skipped_count = 0;
-    while (back + 1 < record->good_count && starts_skips(esi_record_good(record, back)))
-        back++;
-    return back;
+    struct esi_attempts attempts;
+    if (!esi_starts_have_failed())
+        run.skipped.count = 0;
+    if (!esi_attempts_load(&attempts))
+        attempts.count = 0;
+    const struct esi_start_facts facts = {.record = &esi_release_record,
+                                          .attempts = &attempts,
+                                          .named = esi_release_options.version,
+                                          .crashed_good = esi_release_crashed_good(),
+                                          .has_failed_start = esi_starts_have_failed(),
+                                          .skipped = &run.skipped};
+    for (;;) {
+        const struct esi_start_choice choice = esi_choose_start(&facts);
+        const char *uncounted = starts_count_skips(&choice);
+        if (!uncounted)
+            return choice;
+        esi_attempts_set(&attempts, ESI_ATTEMPT_START, uncounted, 0); /* or it would be skipped for ever */
+    }
 }
 
 static void starts_report_skipped(void)
 {
-    if (skipped_count == 0 || strcmp(skipped[0], started->name) == 0)
+    if (run.skipped.count == 0 || strcmp(run.skipped.all[0], start.version->name) == 0)
         return;
     esi_release_note_set(
         ESI_NOTE_START_SKIPPED,
         "version %s has never completed a start, and three attempts did not end, so version %s "
         "runs. Starts alternate between the two until the record changes",
-        skipped[0], started->name);
+        run.skipped.all[0], start.version->name);
 }
 
 void esi_starts_close(void)
 {
-    if (*counted)
-        (void)esi_attempts_add(ESI_ATTEMPT_START, counted, -1);
-    *counted = '\0';
+    if (*start.counted)
+        (void)esi_attempts_add(ESI_ATTEMPT_START, start.counted, -1);
+    *start.counted = '\0';
 }
 
 /* ---- this start ---- */
 
 void esi_starts_begin(const struct esi_version *version, bool has_older)
 {
-    may_try_older = has_older && !starts_has(version);
-    started = version;
-    if (may_try_older && esi_attempts_add(ESI_ATTEMPT_START, version->name, 1))
-        memcpy(counted, version->name, sizeof counted);
+    start.may_try_older = has_older && !starts_has(version);
+    start.version = version;
+    if (start.may_try_older && esi_attempts_add(ESI_ATTEMPT_START, version->name, 1))
+        memcpy(start.counted, version->name, sizeof start.counted);
     starts_report_skipped();
 }
 
 void esi_starts_complete(void)
 {
-    *counted = '\0';
-    if (started == esi_version_current) {
+    *start.counted = '\0';
+    if (start.version == esi_version_current) {
         starts_add(esi_version_current);
-        (void)esi_attempts_forget(ESI_ATTEMPT_START, started->name);
+        (void)esi_attempts_forget(ESI_ATTEMPT_START, start.version->name);
     }
-    for (int i = 0; i < failed_count; i++)
+    for (int i = 0; i < run.failed.count; i++)
         es_log(ES_LOG_ERROR,
-               "release: version %s is refused: its start has failed, and version %s has started", failed[i],
-               esi_version_current->name);
+               "release: version %s is refused: its start has failed, and version %s has started",
+               run.failed.all[i], esi_version_current->name);
 }
 
 void esi_starts_set_was_up(bool value)
 {
-    was_up = value;
+    start.was_up = value;
 }
 
 bool esi_starts_was_up(void)
 {
-    return was_up;
+    return start.was_up;
 }
 
 bool esi_starts_try_older(void)
 {
-    if (was_up || !may_try_older || started != esi_version_current || failed_count == ESI_GOOD_MAX)
+    if (start.was_up || !start.may_try_older || start.version != esi_version_current ||
+        run.failed.count == ESI_GOOD_MAX)
         return false;
     struct esi_version *version = esi_version_current;
     fprintf(
         stderr,
         "engset: version %s has never started in this directory: the node tries the good version before it\n",
         version->name);
-    memcpy(failed[failed_count++], version->name, ESI_VERSION_BYTES);
+    memcpy(run.failed.all[run.failed.count++], version->name, ESI_VERSION_BYTES);
     version->may_retire = true;
     return true;
 }
 
 bool esi_starts_have_failed(void)
 {
-    return failed_count > 0;
+    return run.failed.count > 0;
 }
 
 void esi_starts_refuse_failed(void)
 {
-    for (int i = 0; i < failed_count && esi_release_record.good_count > 1; i++) {
-        esi_record_refuse(&esi_release_record, failed[i],
+    for (int i = 0; i < run.failed.count && esi_release_record.good_count > 1; i++) {
+        esi_record_refuse(&esi_release_record, run.failed.all[i],
                           "its start has failed, and an earlier version has started");
         esi_release_mark_unrecorded();
     }
@@ -208,6 +222,6 @@ void esi_starts_refuse_failed(void)
 
 void esi_starts_forget_failed(void)
 {
-    failed_count = 0;
-    skipped_count = 0;
+    run.failed.count = 0;
+    run.skipped.count = 0;
 }

@@ -4,12 +4,13 @@
 #define UPGRADE_RELEASE_STARTS_H
 
 #include "upgrade/load/version.h"
+#include "upgrade/release/choice.h"
 
 /* Finds the newest version that has completed a start here, and still exists. */
 bool esi_starts_find_newest(char out[static ESI_VERSION_BYTES]);
 
-/* Returns how many of the newest good versions this start passes over, since their attempts did not end. */
-int esi_starts_skip_unfinished(void);
+/* Gathers the facts for esi_choose_start(), and counts the versions that its choice skips. */
+struct esi_start_choice esi_starts_choose(void);
 
 /* The node stops. An attempt that it has counted has thereby ended. Any thread, after the last process. */
 void esi_starts_close(void);
