@@ -6,6 +6,7 @@
 #define LISTENER_HTTP_HOOKS_H
 
 #include <engset/http.h>
+#include "base/spec_field.h"
 
 /* An integer that .reads_settings takes from the application's settings. */
 struct esi_http_setting {
@@ -14,6 +15,9 @@ struct esi_http_setting {
 };
 
 struct esi_http_hooks {
+    /* Of es_http_spec. No field needs a restart: an upgrade would remember such a field by its address, which differs
+     * between two copies of the library. */
+    const struct esi_spec_field *spec_fields;
     const struct esi_http_setting *settings;
     size_t setting_count;
     /* True: the client of `connection` no longer waits for the response of `handler`. Otherwise it returns

@@ -1,4 +1,4 @@
-"""test_upgrade_rules.py - each field of each public specification has a rule in src/upgrade/plan/rules.c."""
+"""test_upgrade_rules.py - each field of each public specification has a rule in src/upgrade/plan/rules.c, or in its library."""
 import re
 
 import source_tree
@@ -28,7 +28,8 @@ if __name__ == '__main__':
     headers = ''.join(source_tree.without_comments(file.read_text()) for file in (root / 'include/engset').glob('*.h'))
     structs = dict(re.findall(r'typedef struct (\w+) \{(.*?)\} \1;', headers, re.S))
     wanted = [(name, field) for name in structs if name.endswith('_spec') or name == 'es_application' for field in fields(structs, name)]
-    rules = re.findall(r'FIELD\((es_\w+), ([\w.]+),', (root / 'src/upgrade/plan/rules.c').read_text())
+    tables = ''.join((root / 'src' / name).read_text() for name in ('upgrade/plan/rules.c', 'http/spec_fields.c'))
+    rules = re.findall(r'FIELD\((es_\w+), ([\w.]+),', tables)
     faults = [f'{name}.{field} has {rules.count((name, field))} rules' for name, field in wanted if rules.count((name, field)) != 1]
     faults += [f'{name}.{field} was not found in the headers' for name, field in rules if (name, field) not in wanted]
     hashed = re.findall(r'tls->(\w+)', (root / 'src/listener/socket.c').read_text())
