@@ -228,9 +228,11 @@ struct survey {
 
 /* A silent process may keep its signal for ever, so a signal owns no part of the survey. The lock guards the pointer,
  * and keeps the survey from being freed. No other lock is taken while it is held. */
-static pthread_mutex_t survey_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct survey *open_survey;
-static _Atomic int64_t signals_under_way; /* of all surveys */
+static struct {
+    pthread_mutex_t lock;
+    struct survey *open;
+    _Atomic int64_t signals_under_way; /* of all surveys */
+} surveys = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 enum { WORD_SERIAL, WORD_INDEX, WORD_START, WORD_END, SIGNAL_WORDS };
 
@@ -238,20 +240,20 @@ static void survey_answer(struct esi_message *signal, struct esi_process *self)
 {
     const struct esi_span span = {signal->words[WORD_START], signal->words[WORD_END]};
     const enum esi_hold hold = self ? process_holds(self, span) : ESI_HOLD_NONE;
-    signals_under_way--;
-    pthread_mutex_lock(&survey_lock);
-    if (open_survey && open_survey->serial == signal->words[WORD_SERIAL]) {
-        esi_assert(signal->words[WORD_INDEX] < open_survey->count);
-        open_survey->all[signal->words[WORD_INDEX]].hold = hold;
-        open_survey->unanswered--;
+    surveys.signals_under_way--;
+    pthread_mutex_lock(&surveys.lock);
+    if (surveys.open && surveys.open->serial == signal->words[WORD_SERIAL]) {
+        esi_assert(signal->words[WORD_INDEX] < surveys.open->count);
+        surveys.open->all[signal->words[WORD_INDEX]].hold = hold;
+        surveys.open->unanswered--;
     }
-    pthread_mutex_unlock(&survey_lock);
+    pthread_mutex_unlock(&surveys.lock);
     esi_message_free(signal);
 }
 
 bool esi_holders_have_silent(void)
 {
-    return signals_under_way > 0;
+    return surveys.signals_under_way > 0;
 }
 
 static void survey_arrive(struct esi_process *self, struct esi_message *signal)
@@ -323,9 +325,9 @@ static struct survey *survey_new(struct search *s)
 
 static void survey_set_open(struct survey *survey)
 {
-    const uint32_t before = esi_uninterrupted_lock(&survey_lock);
-    open_survey = survey;
-    esi_uninterrupted_unlock(&survey_lock, before);
+    const uint32_t before = esi_uninterrupted_lock(&surveys.lock);
+    surveys.open = survey;
+    esi_uninterrupted_unlock(&surveys.lock, before);
 }
 
 static void survey_ask(struct survey *survey, struct esi_span span, int64_t wait_ms)
@@ -342,7 +344,7 @@ static void survey_ask(struct survey *survey, struct esi_span span, int64_t wait
         signal->words[WORD_START] = span.start;
         signal->words[WORD_END] = span.end;
         survey->unanswered++;
-        signals_under_way++;
+        surveys.signals_under_way++;
         (void)esi_signal_send(survey->all[i].id, signal);
         esi_charge(self, 10);
     }

@@ -78,27 +78,31 @@ static void module_keep_loaded(const char *name)
 
 /* ---- libraries ---- */
 
-/* The libraries that are bundled with versions. One thread at a time is in this file. */
-static struct library {
+struct library {
     struct esi_copy copy; /* its descriptor belongs to a version */
     struct esi_origin *origin;
-} libraries[LIBRARIES_MAX];
-static int library_count;
+};
+
+/* The libraries that are bundled with versions. One thread at a time is in this file. */
+static struct {
+    int count;
+    struct library all[LIBRARIES_MAX];
+} libraries;
 
 static void libraries_forget_unloaded(void)
 {
-    for (int i = library_count; i-- > 0;)
-        if (!module_is_mapped(libraries[i].origin)) {
-            esi_origin_free(libraries[i].origin);
-            libraries[i] = libraries[--library_count];
+    for (int i = libraries.count; i-- > 0;)
+        if (!module_is_mapped(libraries.all[i].origin)) {
+            esi_origin_free(libraries.all[i].origin);
+            libraries.all[i] = libraries.all[--libraries.count];
         }
 }
 
 static const struct library *library_named(const char *name)
 {
-    for (int i = 0; i < library_count; i++)
-        if (strcmp(libraries[i].copy.name, name) == 0)
-            return &libraries[i];
+    for (int i = 0; i < libraries.count; i++)
+        if (strcmp(libraries.all[i].copy.name, name) == 0)
+            return &libraries.all[i];
     return NULL;
 }
 
@@ -211,12 +215,12 @@ static es_err library_load(struct esi_loaded *loaded, const struct source *sourc
             "another library %s is loaded: %sgive this one a new soname, or upgrade with --restart",
             copy->name, same ? "purge the versions that have it, " : "");
     }
-    if (library_count == LIBRARIES_MAX)
+    if (libraries.count == LIBRARIES_MAX)
         return es_fail(ES_EINVAL, "%d libraries are loaded: purge a version first", LIBRARIES_MAX);
     es_err error = module_open(loaded, source);
     if (error != ES_OK)
         return error;
-    libraries[library_count++] = (struct library){*copy, objects->origins[index]};
+    libraries.all[libraries.count++] = (struct library){*copy, objects->origins[index]};
     void *by_name = dlopen(copy->name, RTLD_NOW | RTLD_NOLOAD);
     if (by_name)
         dlclose(by_name);

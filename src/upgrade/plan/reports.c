@@ -9,10 +9,11 @@
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 
-/* Guards the following. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct esi_map reports; /* by pid and table of fields */
-static bool is_open;
+static struct {
+    pthread_mutex_t lock;   /* guards the rest */
+    struct esi_map reports; /* by pid and table of fields */
+    bool is_open;
+} survey = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 #define REPORT_OF(node) ((node) ? ESI_CONTAINER_OF((node), struct esi_spec_report, in_survey) : NULL)
 
@@ -74,14 +75,14 @@ es_err esi_spec_report_submit(struct esi_spec_report *report, bool is_complete)
     if (report) {
         const struct esi_key key = {report->pid.id, (uintptr_t)report->fields};
         esi_disown(esi_enter(), report, report_free);
-        pthread_mutex_lock(&lock);
-        if (is_open && is_complete) {
-            report_free(esi_map_take(&reports, key));
-            esi_map_insert(&reports, &report->in_survey, key);
+        pthread_mutex_lock(&survey.lock);
+        if (survey.is_open && is_complete) {
+            report_free(esi_map_take(&survey.reports, key));
+            esi_map_insert(&survey.reports, &report->in_survey, key);
         } else {
             report_free(report);
         }
-        pthread_mutex_unlock(&lock);
+        pthread_mutex_unlock(&survey.lock);
         esi_leave();
     }
     return report && is_complete ? ES_OK : es_fail(ES_ENOMEM, "there is no memory for the plan");
@@ -102,14 +103,14 @@ bool esi_spec_change_may_matter(const struct esi_spec_change *change)
 
 static void survey_set_open(bool value)
 {
-    const uint32_t before = esi_uninterrupted_lock(&lock);
-    is_open = value;
-    esi_uninterrupted_unlock(&lock, before);
+    const uint32_t before = esi_uninterrupted_lock(&survey.lock);
+    survey.is_open = value;
+    esi_uninterrupted_unlock(&survey.lock, before);
 }
 
 void esi_spec_reports_open(void)
 {
-    esi_assert(!reports.root); /* the last survey was cleared */
+    esi_assert(!survey.reports.root); /* the last survey was cleared */
     survey_set_open(true);
 }
 
@@ -120,23 +121,23 @@ void esi_survey_close(void)
 
 void esi_survey_clear(void)
 {
-    const uint32_t before = esi_uninterrupted_lock(&lock);
-    is_open = false;
-    while (reports.root)
-        report_free(esi_map_take(&reports, reports.root->key));
-    esi_uninterrupted_unlock(&lock, before);
+    const uint32_t before = esi_uninterrupted_lock(&survey.lock);
+    survey.is_open = false;
+    while (survey.reports.root)
+        report_free(esi_map_take(&survey.reports, survey.reports.root->key));
+    esi_uninterrupted_unlock(&survey.lock, before);
 }
 
 struct esi_spec_report *esi_survey_next(const struct esi_spec_report *after)
 {
     struct esi_map_node *node =
-        after ? esi_map_next_after(&reports, after->in_survey.key) : esi_map_first(&reports);
+        after ? esi_map_next_after(&survey.reports, after->in_survey.key) : esi_map_first(&survey.reports);
     return REPORT_OF(node);
 }
 
 struct esi_spec_report *esi_survey_find_supervisor(es_pid pid)
 {
     struct esi_map_node *node =
-        esi_map_find(&reports, (struct esi_key){pid.id, (uintptr_t)esi_supervisor_fields});
+        esi_map_find(&survey.reports, (struct esi_key){pid.id, (uintptr_t)esi_supervisor_fields});
     return REPORT_OF(node);
 }

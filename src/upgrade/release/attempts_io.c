@@ -14,14 +14,17 @@
 
 enum { PATH_BYTES = PATH_MAX + 16 };
 
-static struct esi_attempts simulated;
-static bool is_simulated, has_warned;
+static struct {
+    bool is_simulated;
+    struct esi_attempts simulated; /* its contents then */
+    bool has_warned;
+} file;
 
 void esi_attempts_open(void)
 {
-    is_simulated = esi_node_is_simulated();
-    simulated.count = 0;
-    has_warned = false;
+    file.is_simulated = esi_node_is_simulated();
+    file.simulated.count = 0;
+    file.has_warned = false;
 }
 
 static const char *attempts_path(char out[static PATH_BYTES])
@@ -34,8 +37,8 @@ bool esi_attempts_load(struct esi_attempts *out)
 {
     static char text[2 * ESI_ATTEMPTS_BYTES]; /* an editor may have added blanks */
     char path[PATH_BYTES];
-    *out = simulated;
-    if (is_simulated)
+    *out = file.simulated;
+    if (file.is_simulated)
         return true;
     const int fd = open(attempts_path(path), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
@@ -52,8 +55,8 @@ static bool attempts_save(const struct esi_attempts *attempts)
     static char text[ESI_ATTEMPTS_BYTES];
     char path[PATH_BYTES];
     int stream = -1;
-    if (is_simulated) {
-        simulated = *attempts;
+    if (file.is_simulated) {
+        file.simulated = *attempts;
         return true;
     }
     const size_t length = esi_attempts_print(attempts, text);
@@ -85,11 +88,11 @@ static bool attempts_update(enum esi_attempt_kind kind, const char *version, int
     esi_fd_reserve_lend();
     const bool is_changed = attempts_change(kind, version, factor, difference);
     esi_fd_reserve_recall();
-    if (!is_changed && !has_warned)
+    if (!is_changed && !file.has_warned)
         es_log(ES_LOG_WARNING,
                "release: %s/attempts cannot be written: resets and withdrawn refusals are not counted",
                esi_release_options.folder);
-    has_warned |= !is_changed;
+    file.has_warned |= !is_changed;
     return is_changed;
 }
 

@@ -16,8 +16,10 @@ ES_ATOMS(line, engset_release_nobody);
 
 enum { LINE_BYTES = 512, ANSWER_MS = 10000 };
 
-static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER;
-static char last_line[LINE_BYTES];
+static struct {
+    pthread_mutex_t lock;
+    char text[LINE_BYTES];
+} last_line = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static struct esi_release_client current;
 
@@ -67,9 +69,9 @@ void esi_release_log(const char *format, ...)
     va_end(arguments);
     esi_release_publish();
     es_log(ES_LOG_NOTICE, "release: %s", text);
-    uint32_t before = esi_uninterrupted_lock(&last_lock);
-    memcpy(last_line, text, sizeof text);
-    esi_uninterrupted_unlock(&last_lock, before);
+    uint32_t before = esi_uninterrupted_lock(&last_line.lock);
+    memcpy(last_line.text, text, sizeof text);
+    esi_uninterrupted_unlock(&last_line.lock, before);
     output_send(text);
 }
 
@@ -129,7 +131,7 @@ bool esi_release_reaches(es_pid client)
 
 void esi_release_last_line(char *out, size_t size)
 {
-    uint32_t before = esi_uninterrupted_lock(&last_lock);
-    snprintf(out, size, "%s", last_line);
-    esi_uninterrupted_unlock(&last_lock, before);
+    uint32_t before = esi_uninterrupted_lock(&last_line.lock);
+    snprintf(out, size, "%s", last_line.text);
+    esi_uninterrupted_unlock(&last_line.lock, before);
 }

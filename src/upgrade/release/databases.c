@@ -11,27 +11,30 @@
 
 ES_ATOMS(read_migrations, migrations);
 
-/* The index of each is that of its note. */
-static struct database {
+struct database {
     es_atom name;
     int64_t asked, answered; /* serial numbers of requests */
     struct esi_database_reading reading;
-} databases[ESI_NOTED_DATABASES_MAX];
-static int database_count;
-static int64_t serial;
+};
+
+static struct {
+    int count;
+    struct database all[ESI_NOTED_DATABASES_MAX]; /* the index of each is that of its note */
+    int64_t last_request;
+} databases;
 
 void esi_databases_reset(void)
 {
-    for (int i = 0; i < database_count; i++)
+    for (int i = 0; i < databases.count; i++)
         esi_release_note_clear(ESI_NOTE_DATABASE_AHEAD + i);
-    database_count = 0;
+    databases.count = 0;
 }
 
 static struct database *database_find(const char *name)
 {
-    for (int i = 0; i < database_count; i++) {
-        if (strcmp(es_atom_text(databases[i].name), name) == 0)
-            return &databases[i];
+    for (int i = 0; i < databases.count; i++) {
+        if (strcmp(es_atom_text(databases.all[i].name), name) == 0)
+            return &databases.all[i];
     }
     return NULL;
 }
@@ -73,7 +76,7 @@ bool esi_databases_is_ahead(const char *name, const es_sql_spec *spec, const str
 static void database_update_note(const struct database *database)
 {
     const struct esi_version *version = esi_version_current;
-    const enum esi_release_note note = ESI_NOTE_DATABASE_AHEAD + (int)(database - databases);
+    const enum esi_release_note note = ESI_NOTE_DATABASE_AHEAD + (int)(database - databases.all);
     const char *name = es_atom_text(database->name);
     const es_behaviour *behaviour = esi_objects_find(version->objects, name);
     char text[ESI_NOTE_BYTES];
@@ -125,20 +128,20 @@ static void database_ask(const char *name)
     if (es_pid_is_none(pool) || es_atom_find(name, strlen(name), &atom) != ES_OK)
         return;
     struct database *database = database_find(name);
-    if (!database && database_count == ESI_NOTED_DATABASES_MAX)
+    if (!database && databases.count == ESI_NOTED_DATABASES_MAX)
         return;
     if (!database) {
-        database = &databases[database_count++];
+        database = &databases.all[databases.count++];
         *database = (struct database){.name = atom, .reading.rows = es_none()};
     }
-    if (es_send(pool, ES_TUPLE(read_migrations, es_self(), ++serial)) == ES_OK)
-        database->asked = serial;
+    if (es_send(pool, ES_TUPLE(read_migrations, es_self(), ++databases.last_request)) == ES_OK)
+        database->asked = databases.last_request;
 }
 
 static bool databases_are_awaited(int64_t first_request)
 {
-    for (int i = 0; i < database_count; i++) {
-        if (databases[i].asked >= first_request && databases[i].answered < databases[i].asked)
+    for (int i = 0; i < databases.count; i++) {
+        if (databases.all[i].asked >= first_request && databases.all[i].answered < databases.all[i].asked)
             return true;
     }
     return false;
@@ -147,10 +150,10 @@ static bool databases_are_awaited(int64_t first_request)
 void esi_databases_read(const struct esi_version *version, int64_t wait_ms)
 {
     const uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
-    const int64_t first_request = serial + 1;
-    for (int i = 0; i < database_count; i++) {
-        databases[i].reading.is_fresh = false;
-        database_update_note(&databases[i]); /* the current version may have changed */
+    const int64_t first_request = databases.last_request + 1;
+    for (int i = 0; i < databases.count; i++) {
+        databases.all[i].reading.is_fresh = false;
+        database_update_note(&databases.all[i]); /* the current version may have changed */
     }
     for (const struct esi_object *object = version->objects; object; object = object->next) {
         /* Any process may have the name of a database that only another version has. */

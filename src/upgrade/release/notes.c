@@ -13,18 +13,19 @@
 
 ES_ATOMS(renew_notes);
 
-/* Guards the texts. No other lock is taken while it is held. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static char texts[ESI_NOTES][ESI_NOTE_BYTES];
+static struct {
+    pthread_mutex_t lock; /* guards the texts. No other lock is taken while it is held */
+    char texts[ESI_NOTES][ESI_NOTE_BYTES];
+} notes = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* Returns true if the note was clear. */
 static bool note_replace(enum esi_release_note note, const char text[static ESI_NOTE_BYTES])
 {
     esi_assert(note < ESI_NOTES);
-    const uint32_t before = esi_uninterrupted_lock(&lock);
-    const bool was_clear = !*texts[note];
-    memcpy(texts[note], text, ESI_NOTE_BYTES);
-    esi_uninterrupted_unlock(&lock, before);
+    const uint32_t before = esi_uninterrupted_lock(&notes.lock);
+    const bool was_clear = !*notes.texts[note];
+    memcpy(notes.texts[note], text, ESI_NOTE_BYTES);
+    esi_uninterrupted_unlock(&notes.lock, before);
     return was_clear;
 }
 
@@ -49,9 +50,9 @@ void esi_release_note_clear(enum esi_release_note note)
 bool esi_release_note_read(enum esi_release_note note, char out[static ESI_NOTE_BYTES])
 {
     esi_assert(note < ESI_NOTES);
-    const uint32_t before = esi_uninterrupted_lock(&lock);
-    memcpy(out, texts[note], ESI_NOTE_BYTES);
-    esi_uninterrupted_unlock(&lock, before);
+    const uint32_t before = esi_uninterrupted_lock(&notes.lock);
+    memcpy(out, notes.texts[note], ESI_NOTE_BYTES);
+    esi_uninterrupted_unlock(&notes.lock, before);
     return *out;
 }
 

@@ -19,9 +19,15 @@
 
 enum { CRASHES_READ_BYTES = 8192, RETRY_MS = 1000 };
 
-static char crashed_good[ESI_VERSION_BYTES];
-static bool is_recorded, was_empty;
-static _Atomic int crashes_fd = -1; /* -1: crashes of the node are not recorded */
+static struct {
+    bool is_current; /* it has the known good version */
+    bool was_empty;
+} record_file;
+
+static struct {
+    _Atomic int fd;                       /* -1: crashes of the node are not recorded */
+    char refused_good[ESI_VERSION_BYTES]; /* the known good version that its lines have refused; "": none */
+} crashes_file = {.fd = -1};
 
 static struct {
     char version[ESI_VERSION_BYTES]; /* "": this run is not short, or does not count */
@@ -40,12 +46,12 @@ static void record_io_open_crashes(void)
     char path[PATH_MAX + 16];
     const int fd =
         open(record_io_path("crashes", path), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
-    const int before = crashes_fd;
+    const int before = crashes_file.fd;
     if (fd < 0 || (before >= 0 && dup3(fd, before, O_CLOEXEC) < 0))
         es_log(ES_LOG_WARNING,
                "release: %s cannot be written: a version that crashes the node will not be refused", path);
     if (before < 0)
-        crashes_fd = fd;
+        crashes_file.fd = fd;
     else if (fd >= 0)
         close(fd);
 }
@@ -55,7 +61,7 @@ void esi_release_follow_link(void)
     char path[PATH_MAX + 16];
     if (esi_node_is_simulated() || !esi_release_resolve_folder())
         return;
-    is_recorded = false;
+    record_file.is_current = false;
     record_io_open_crashes();
     esi_release_log("the release directory is %s now", esi_release_options.folder);
     const struct esi_version *good = esi_version_named(esi_release_good());
@@ -75,24 +81,24 @@ es_err esi_release_save(void)
                        ? ES_OK
                        : es_file_write_all(record_io_path("record", path), es_bytes(text, length));
     esi_fd_reserve_recall();
-    is_recorded |= error == ES_OK;
+    record_file.is_current |= error == ES_OK;
     return error == ES_OK ? ES_OK : esi_fail_within(error, "the record cannot be written");
 }
 
 bool esi_release_is_recorded(void)
 {
-    return is_recorded;
+    return record_file.is_current;
 }
 
 void esi_release_mark_unrecorded(void)
 {
-    is_recorded = false;
+    record_file.is_current = false;
 }
 
 void esi_release_node_crashes(void)
 {
     const struct esi_version *version = esi_version_in_loader;
-    const int fd = crashes_fd;
+    const int fd = crashes_file.fd;
     char bytes[ESI_VERSION_BYTES + 32];
     if (!version)
         version = esi_version_candidate;
@@ -116,9 +122,9 @@ void esi_release_node_crashes(void)
 void esi_release_begin_short_run(void)
 {
     const char *good = esi_release_good();
-    if (crashes_fd < 0 || esi_release_record.good_count < 2)
+    if (crashes_file.fd < 0 || esi_release_record.good_count < 2)
         return;
-    const int64_t next = lseek(crashes_fd, 0, SEEK_END) + 1;
+    const int64_t next = lseek(crashes_file.fd, 0, SEEK_END) + 1;
     const int64_t noted = esi_attempts_read(ESI_ATTEMPT_RUN, good);
     const bool continues = noted > 0 && noted <= next;
     if (!continues && !esi_attempts_add(ESI_ATTEMPT_RUN, good, next - noted))
@@ -145,7 +151,7 @@ int64_t esi_release_check_short_run(void)
 void esi_release_forget_crashes(void)
 {
     esi_release_end_short_runs();
-    if (crashes_fd >= 0 && ftruncate(crashes_fd, 0) != 0)
+    if (crashes_file.fd >= 0 && ftruncate(crashes_file.fd, 0) != 0)
         es_log(ES_LOG_WARNING, "release: the file crashes cannot be emptied");
 }
 
@@ -161,7 +167,7 @@ static void record_io_read_crashes(void)
 {
     char text[CRASHES_READ_BYTES];
     record_io_open_crashes();
-    const int fd = crashes_fd;
+    const int fd = crashes_file.fd;
     if (fd < 0)
         return;
     const off_t size = lseek(fd, 0, SEEK_END);
@@ -177,7 +183,7 @@ static void record_io_read_crashes(void)
     const struct esi_refusal *refusal = &esi_release_record.refused[esi_release_record.refused_count - 1];
     es_log(ES_LOG_ERROR, "release: version %s is refused: %s", refusal->version, refusal->reason);
     if (esi_release_record.good_count < good_count) {
-        memcpy(crashed_good, refusal->version, sizeof crashed_good);
+        memcpy(crashes_file.refused_good, refusal->version, sizeof crashes_file.refused_good);
         memcpy(short_run.version, refusal->version, sizeof short_run.version); /* it is forgotten below */
     }
     if (esi_release_save() == ES_OK)
@@ -206,7 +212,7 @@ static void record_io_set_aside(es_bin bytes)
 
 bool esi_release_record_was_empty(void)
 {
-    return was_empty;
+    return record_file.was_empty;
 }
 
 es_err esi_release_read(void)
@@ -215,14 +221,14 @@ es_err esi_release_read(void)
     es_term text = es_none();
     es_bin bytes = {0};
     esi_release_record.good_count = esi_release_record.refused_count = 0;
-    crashed_good[0] = '\0';
+    crashes_file.refused_good[0] = '\0';
     short_run.version[0] = '\0';
-    was_empty = false;
+    record_file.was_empty = false;
     if (esi_node_is_simulated())
         return ES_OK;
     es_err error = es_file_read_all(record_io_path("record", path), &text);
-    was_empty = error == ES_OK && es_get_bin(text, &bytes) && record_io_is_empty(bytes);
-    if (was_empty) {
+    record_file.was_empty = error == ES_OK && es_get_bin(text, &bytes) && record_io_is_empty(bytes);
+    if (record_file.was_empty) {
         record_io_set_aside(bytes);
     } else if (error == ES_OK) {
         error = esi_record_parse((const char *)bytes.data, bytes.size, &esi_release_record);
@@ -233,26 +239,26 @@ es_err esi_release_read(void)
     es_drop(text);
     if (error != ES_OK && error != ES_ENOTFOUND)
         return error;
-    is_recorded = esi_release_record.good_count > 0;
+    record_file.is_current = esi_release_record.good_count > 0;
     record_io_read_crashes();
     return ES_OK;
 }
 
 const char *esi_release_crashed_good(void)
 {
-    return crashed_good[0] ? crashed_good : NULL;
+    return crashes_file.refused_good[0] ? crashes_file.refused_good : NULL;
 }
 
 void esi_release_close_files(void)
 {
-    if (crashes_fd >= 0)
-        close(crashes_fd);
-    crashes_fd = -1;
-    is_recorded = false;
+    if (crashes_file.fd >= 0)
+        close(crashes_file.fd);
+    crashes_file.fd = -1;
+    record_file.is_current = false;
 }
 
 void esi_release_leave_files(void)
 {
     short_run.version[0] = '\0';
-    crashes_fd = -1;
+    crashes_file.fd = -1;
 }

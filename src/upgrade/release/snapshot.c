@@ -6,24 +6,25 @@
 #include "proc/node/hooks.h"
 #include "upgrade/release/state.h"
 
-/* Guards the copy. No other lock is taken while it is held. */
-static pthread_mutex_t published_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct esi_release_snapshot published;
+static struct {
+    pthread_mutex_t lock; /* guards the copy. No other lock is taken while it is held */
+    struct esi_release_snapshot copy;
+} published = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static void release_publish(void)
 {
-    const uint32_t before = esi_uninterrupted_lock(&published_lock);
+    const uint32_t before = esi_uninterrupted_lock(&published.lock);
     for (int i = 0; i < ESI_VERSIONS; i++) {
         const struct esi_version *version = &esi_versions[i];
-        (void)snprintf(published.names[i], ESI_VERSION_BYTES, "%s", version->end ? version->name : "");
-        published.is_old[i] = version->may_retire;
+        (void)snprintf(published.copy.names[i], ESI_VERSION_BYTES, "%s", version->end ? version->name : "");
+        published.copy.is_old[i] = version->may_retire;
     }
-    published.current = esi_version_current;
-    (void)snprintf(published.application, sizeof published.application, "%s",
-                   published.current ? published.current->application->name : "");
-    published.trial_ms = esi_release_options.trial_ms;
-    published.record = esi_release_record;
-    esi_uninterrupted_unlock(&published_lock, before);
+    published.copy.current = esi_version_current;
+    (void)snprintf(published.copy.application, sizeof published.copy.application, "%s",
+                   published.copy.current ? published.copy.current->application->name : "");
+    published.copy.trial_ms = esi_release_options.trial_ms;
+    published.copy.record = esi_release_record;
+    esi_uninterrupted_unlock(&published.lock, before);
 }
 
 void esi_release_publish(void)
@@ -35,32 +36,32 @@ void esi_release_publish(void)
 void esi_release_publish_command(const char *name, const char *version)
 {
     release_publish();
-    const uint32_t before = esi_uninterrupted_lock(&published_lock);
-    (void)snprintf(published.command, sizeof published.command, "%s%s%s", name, version ? " " : "",
+    const uint32_t before = esi_uninterrupted_lock(&published.lock);
+    (void)snprintf(published.copy.command, sizeof published.copy.command, "%s%s%s", name, version ? " " : "",
                    version ? version : "");
-    esi_uninterrupted_unlock(&published_lock, before);
+    esi_uninterrupted_unlock(&published.lock, before);
 }
 
 void esi_release_snapshot_read(struct esi_release_snapshot *out)
 {
-    const uint32_t before = esi_uninterrupted_lock(&published_lock);
-    *out = published;
-    esi_uninterrupted_unlock(&published_lock, before);
+    const uint32_t before = esi_uninterrupted_lock(&published.lock);
+    *out = published.copy;
+    esi_uninterrupted_unlock(&published.lock, before);
 }
 
 void esi_release_snapshot_read_good(char out[static ESI_VERSION_BYTES])
 {
-    const uint32_t before = esi_uninterrupted_lock(&published_lock);
-    const char *good = published.current ? esi_record_good(&published.record, 0) : NULL;
+    const uint32_t before = esi_uninterrupted_lock(&published.lock);
+    const char *good = published.copy.current ? esi_record_good(&published.copy.record, 0) : NULL;
     (void)snprintf(out, ESI_VERSION_BYTES, "%s", good ? good : "");
-    esi_uninterrupted_unlock(&published_lock, before);
+    esi_uninterrupted_unlock(&published.lock, before);
 }
 
 static void release_snapshot_clear(void)
 {
-    pthread_mutex_lock(&published_lock);
-    published.current = NULL;
-    pthread_mutex_unlock(&published_lock);
+    pthread_mutex_lock(&published.lock);
+    published.copy.current = NULL;
+    pthread_mutex_unlock(&published.lock);
 }
 
 __attribute__((constructor(150))) static void release_snapshot_register(void)

@@ -17,8 +17,11 @@ es_release_options esi_release_options;
 struct esi_record esi_release_record;
 _Atomic(uint64_t) esi_release_handler;
 
-static char given_folder[2 * PATH_MAX]; /* absolute, with its symbolic links */
-static char folder[PATH_MAX];
+static struct {
+    char given[2 * PATH_MAX]; /* absolute, with its symbolic links */
+    char resolved[PATH_MAX];
+} folder;
+
 static char left[ESI_VERSION_BYTES];
 
 es_err esi_release_set_options(const es_release_options *o)
@@ -31,12 +34,12 @@ es_err esi_release_set_options(const es_release_options *o)
             "a release needs a .folder, and its .builtin a .version of letters, digits and . _ + -");
     if (o->builtin && !o->builtin->name)
         return es_fail(ES_EINVAL, ".builtin has no name: define it with ES_APPLICATION()");
-    if (!realpath(o->folder, folder) || (*o->folder != '/' && !getcwd(directory, sizeof directory)))
+    if (!realpath(o->folder, folder.resolved) || (*o->folder != '/' && !getcwd(directory, sizeof directory)))
         return es_fail(ES_ENOTFOUND, "%s: %s", o->folder, strerror_r(*es_errno(), reason, sizeof reason));
-    snprintf(given_folder, sizeof given_folder, "%s/%s", directory, o->folder);
+    snprintf(folder.given, sizeof folder.given, "%s/%s", directory, o->folder);
     esi_release_options = *o;
     esi_operators_set(o->operators);
-    esi_release_options.folder = folder;
+    esi_release_options.folder = folder.resolved;
     esi_release_options.trial_ms = o->trial_ms ? o->trial_ms : TRIAL_MS;
     esi_release_options.trial_reductions = o->trial_reductions ? o->trial_reductions : TRIAL_REDUCTIONS;
     return ES_OK;
@@ -50,9 +53,9 @@ void esi_release_set_node(const char *name)
 bool esi_release_resolve_folder(void)
 {
     char path[PATH_MAX];
-    if (!realpath(given_folder, path) || strcmp(path, folder) == 0)
+    if (!realpath(folder.given, path) || strcmp(path, folder.resolved) == 0)
         return false;
-    memcpy(folder, path, strlen(path) + 1);
+    memcpy(folder.resolved, path, strlen(path) + 1);
     return true;
 }
 

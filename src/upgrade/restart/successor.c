@@ -39,16 +39,19 @@ struct descriptors {
     } all[FDS_MAX];
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the lists; before a descriptor's lock */
-static struct descriptors to_pass, passed;
-static struct descriptors taken; /* the last duplicates of those that stay in `passed` */
-static struct descriptors kept;  /* esi_successor_keep_listeners() */
+static struct {
+    pthread_mutex_t lock; /* guards the lists; before a descriptor's lock */
+    struct descriptors to_pass, passed;
+    struct descriptors taken; /* the last duplicates of those that stay in `passed` */
+    struct descriptors kept;  /* esi_successor_keep_listeners() */
+} fds = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-/* Written before main(). */
-static char version[ESI_VERSION_BYTES], old_node[NODE_BYTES];
-static int old_socket = -1;
-
-static _Atomic uint64_t predecessor; /* an atom */
+/* The OS process that has started this one. The first three are written before main(). */
+static struct {
+    char wanted_version[ESI_VERSION_BYTES], node[NODE_BYTES];
+    int socket;                     /* -1: this is no successor */
+    _Atomic uint64_t draining_node; /* the atom of `node`, while it drains */
+} predecessor = {.socket = -1};
 
 /* ---- descriptors ---- */
 
@@ -96,10 +99,10 @@ es_err es_release_pass_fd(const char *name, int fd)
     if (!is_valid_name(name))
         return es_fail(ES_EINVAL, "release_pass_fd: a name must have 1 to %d letters, digits and _",
                        NAME_BYTES - 1);
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    (void)descriptors_take(&to_pass, name);
-    const bool fits = fd < 0 || descriptors_add(&to_pass, name, fd);
-    esi_uninterrupted_unlock(&lock, before);
+    uint32_t before = esi_uninterrupted_lock(&fds.lock);
+    (void)descriptors_take(&fds.to_pass, name);
+    const bool fits = fd < 0 || descriptors_add(&fds.to_pass, name, fd);
+    esi_uninterrupted_unlock(&fds.lock, before);
     return fits ? ES_OK
                 : es_fail(ES_ELIMIT, "release_pass_fd: at most %d descriptors can be passed on", FDS_MAX);
 }
@@ -117,19 +120,20 @@ static int descriptors_get(const struct descriptors *list, const char *name)
  * original of such a socket stays here for that time. */
 static int64_t successor_take(struct esi_process *self, const char *name)
 {
-    if (descriptors_get(&kept, name) >= 0)
-        return esi_inherit_duplicate(self, descriptors_get(&kept, name), "release_take_fd");
-    const int original = descriptors_get(&passed, name);
+    if (descriptors_get(&fds.kept, name) >= 0)
+        return esi_inherit_duplicate(self, descriptors_get(&fds.kept, name), "release_take_fd");
+    const int original = descriptors_get(&fds.passed, name);
     if (original < 0)
         return esi_fail(self, ES_ENOTFOUND, "release_take_fd: no OS process has passed on %s", name);
-    if (descriptors_get(&taken, name) >= 0)
+    if (descriptors_get(&fds.taken, name) >= 0)
         return esi_fail(self, ES_ENOTFOUND, "release_take_fd: %s was taken, and is still open", name);
     const int64_t fd = esi_inherit_duplicate(self, original, "release_take_fd");
     if (fd < 0)
         return fd;
-    (void)descriptors_take(&taken, name);
-    if (!predecessor || !esi_inherit_holds_address(original) || !descriptors_add(&taken, name, (int)fd))
-        close(descriptors_take(&passed, name));
+    (void)descriptors_take(&fds.taken, name);
+    if (!predecessor.draining_node || !esi_inherit_holds_address(original) ||
+        !descriptors_add(&fds.taken, name, (int)fd))
+        close(descriptors_take(&fds.passed, name));
     return fd;
 }
 
@@ -141,9 +145,9 @@ int64_t es_release_take_fd(const char *name)
     const es_err error = esi_fd_enter("release_take_fd", &self);
     if (error != ES_OK)
         return error;
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&fds.lock);
     const int64_t fd = successor_take(self, name);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&fds.lock);
     esi_leave();
     return fd;
 }
@@ -180,16 +184,16 @@ int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_
 void esi_successor_keep_listeners(bool keeps)
 {
     esi_enter();
-    pthread_mutex_lock(&lock);
-    while (kept.count > 0)
-        close(kept.all[--kept.count].fd);
-    for (int i = 0; keeps && i < to_pass.count; i++) {
+    pthread_mutex_lock(&fds.lock);
+    while (fds.kept.count > 0)
+        close(fds.kept.all[--fds.kept.count].fd);
+    for (int i = 0; keeps && i < fds.to_pass.count; i++) {
         const int copy =
-            is_listener_name(to_pass.all[i].name) ? fcntl(to_pass.all[i].fd, F_DUPFD_CLOEXEC, 3) : -1;
-        if (copy >= 0 && descriptors_add(&kept, to_pass.all[i].name, copy))
-            esi_inherit_keep_path(to_pass.all[i].fd);
+            is_listener_name(fds.to_pass.all[i].name) ? fcntl(fds.to_pass.all[i].fd, F_DUPFD_CLOEXEC, 3) : -1;
+        if (copy >= 0 && descriptors_add(&fds.kept, fds.to_pass.all[i].name, copy))
+            esi_inherit_keep_path(fds.to_pass.all[i].fd);
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&fds.lock);
     esi_leave();
 }
 
@@ -206,13 +210,13 @@ static void descriptors_add_stored(void *list, const char *name, const char *tag
 bool esi_successor_describe(const char *to, int socket, const char *node, posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES])
 {
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    struct descriptors list = to_pass;
-    for (int i = 0; i < kept.count; i++) {
-        (void)descriptors_take(&list, kept.all[i].name);
-        (void)descriptors_add(&list, kept.all[i].name, kept.all[i].fd);
+    uint32_t before = esi_uninterrupted_lock(&fds.lock);
+    struct descriptors list = fds.to_pass;
+    for (int i = 0; i < fds.kept.count; i++) {
+        (void)descriptors_take(&list, fds.kept.all[i].name);
+        (void)descriptors_add(&list, fds.kept.all[i].name, fds.kept.all[i].fd);
     }
-    esi_uninterrupted_unlock(&lock, before);
+    esi_uninterrupted_unlock(&fds.lock, before);
     esi_store_each(descriptors_add_stored, &list);
     size_t length = (size_t)snprintf(out, ESI_SUCCESSOR_VARIABLE_BYTES, "ES_SUCCESSOR=%.47s %d %.255s",
                                      to ? to : "*", socket, node);
@@ -263,10 +267,10 @@ char *esi_successor_describe_sockets(posix_spawn_file_actions_t *actions)
 void esi_successor_keep_paths(void)
 {
     esi_enter();
-    pthread_mutex_lock(&lock);
-    for (int i = 0; i < to_pass.count; i++)
-        esi_inherit_keep_path(to_pass.all[i].fd);
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_lock(&fds.lock);
+    for (int i = 0; i < fds.to_pass.count; i++)
+        esi_inherit_keep_path(fds.to_pass.all[i].fd);
+    pthread_mutex_unlock(&fds.lock);
     esi_leave();
 }
 
@@ -319,12 +323,14 @@ __attribute__((constructor(150))) static void successor_read_variable(void)
     int used = 0;
     if (!text)
         return;
-    if (sscanf(text, "%47s %11[0-9] %255s%n", version, number, old_node, &used) == 3)
-        old_socket = keep_from_children(number);
-    for (text += used; old_socket >= 0 && sscanf(text, " %31[^=]=%11[0-9]%n", name, number, &used) == 2;
+    if (sscanf(text, "%47s %11[0-9] %255s%n", predecessor.wanted_version, number, predecessor.node, &used) ==
+        3)
+        predecessor.socket = keep_from_children(number);
+    for (text += used;
+         predecessor.socket >= 0 && sscanf(text, " %31[^=]=%11[0-9]%n", name, number, &used) == 2;
          text += used)
-        (void)descriptors_add(&passed, name, keep_from_children(number));
-    if (old_socket >= 0) {
+        (void)descriptors_add(&fds.passed, name, keep_from_children(number));
+    if (predecessor.socket >= 0) {
         successor_read_sockets();
         esi_join_defer();
     }
@@ -333,17 +339,18 @@ __attribute__((constructor(150))) static void successor_read_variable(void)
 
 const char *esi_successor_version(void)
 {
-    return old_socket >= 0 && *version != '*' ? version : NULL;
+    return predecessor.socket >= 0 && *predecessor.wanted_version != '*' ? predecessor.wanted_version : NULL;
 }
 
 es_atom es_release_predecessor(void)
 {
-    return (es_atom){predecessor};
+    return (es_atom){predecessor.draining_node};
 }
 
 static void successor_send(const char *text)
 {
-    (void)!send(old_socket, text, strlen(text), MSG_NOSIGNAL); /* a closed socket is found at the next read */
+    (void)!send(predecessor.socket, text, strlen(text),
+                MSG_NOSIGNAL); /* a closed socket is found at the next read */
 }
 
 static void successor_relay_main(void)
@@ -369,14 +376,14 @@ static void successor_relay_main(void)
 
 static void successor_forget_predecessor(void)
 {
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    while (taken.count > 0)
-        close(descriptors_take(&passed, taken.all[--taken.count].name));
-    for (int i = passed.count - 1; i >= 0; i--) /* no listener has its address any more */
-        if (is_listener_name(passed.all[i].name))
-            close(descriptors_take(&passed, passed.all[i].name));
-    predecessor = 0;
-    esi_uninterrupted_unlock(&lock, before);
+    uint32_t before = esi_uninterrupted_lock(&fds.lock);
+    while (fds.taken.count > 0)
+        close(descriptors_take(&fds.passed, fds.taken.all[--fds.taken.count].name));
+    for (int i = fds.passed.count - 1; i >= 0; i--) /* no listener has its address any more */
+        if (is_listener_name(fds.passed.all[i].name))
+            close(descriptors_take(&fds.passed, fds.passed.all[i].name));
+    predecessor.draining_node = 0;
+    esi_uninterrupted_unlock(&fds.lock, before);
 }
 
 static void successor_await_end(void)
@@ -385,7 +392,7 @@ static void successor_await_end(void)
     es_set_group_leader(es_self(), es_self());
     const es_pid relay = es_spawn_opt(ES_WITH(.name = "engset_successor"), successor_relay_main);
     for (int64_t got = 1; got > 0 || got == ES_ENOMEM;)
-        got = esi_successor_read(old_socket, &byte, 1, ES_INFINITY);
+        got = esi_successor_read(predecessor.socket, &byte, 1, ES_INFINITY);
     successor_forget_predecessor();
     if (!es_pid_is_none(relay))
         es_send_exit(relay, es_am_shutdown);
@@ -395,15 +402,15 @@ es_err esi_successor_await_name(const char *application)
 {
     char byte = 0, loaded[ESI_SUCCESSOR_NAME_LENGTH + 2];
     es_atom node;
-    if (old_socket < 0)
+    if (predecessor.socket < 0)
         return ES_OK;
-    if (es_atom_make(old_node, strlen(old_node), &node) != ES_OK)
-        return es_fail(ES_ENOMEM, "there is no atom for %s", old_node);
+    if (es_atom_make(predecessor.node, strlen(predecessor.node), &node) != ES_OK)
+        return es_fail(ES_ENOMEM, "there is no atom for %s", predecessor.node);
     snprintf(loaded, sizeof loaded, "%c%s", ESI_SUCCESSOR_LOADED, application);
     successor_send(loaded);
-    if (esi_successor_read(old_socket, &byte, 1, ES_INFINITY) != 1 || byte != ESI_SUCCESSOR_GO)
+    if (esi_successor_read(predecessor.socket, &byte, 1, ES_INFINITY) != 1 || byte != ESI_SUCCESSOR_GO)
         return es_fail(ES_ECLOSED, "the previous OS process has abandoned the restart");
-    predecessor = node.w;
+    predecessor.draining_node = node.w;
     return es_pid_is_none(es_spawn(successor_await_end)) ? es_last_error() : ES_OK;
 }
 
@@ -412,6 +419,6 @@ void esi_successor_notify(const char *failure)
     char text[300];
     snprintf(text, sizeof text, "%c%s", failure ? ESI_SUCCESSOR_FAILED : ESI_SUCCESSOR_UP,
              failure ? failure : "");
-    if (old_socket >= 0)
+    if (predecessor.socket >= 0)
         successor_send(text);
 }

@@ -25,18 +25,25 @@ struct name_alias {
     es_pid pid;
 };
 
-/* Guards the list. No other lock is taken under it, except those of memory. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct name_alias *aliases;
+static struct {
+    pthread_mutex_t lock; /* guards the list. No other lock is taken under it, except those of memory */
+    struct name_alias *newest;
+} aliases = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static const struct esi_version *_Atomic target;
-static _Atomic(bool) has_started_all, is_isolating, is_awaiting, awaits_any, has_ended;
-static _Atomic(bool) has_isolation_failed;  /* the isolated process sets it */
-static _Atomic(uint64_t) await_deadline_ns; /* the first process that waits sets it */
-static _Atomic(uint64_t) stopping;
+/* The change of version in which names are resolved. */
+static struct {
+    const struct esi_version *_Atomic target;
+    _Atomic(bool) has_started_all, is_isolating, is_awaiting, awaits_any, has_ended;
+    _Atomic(bool) has_isolation_failed;  /* the isolated process sets it */
+    _Atomic(uint64_t) await_deadline_ns; /* the first process that waits sets it */
+} change;
 
-/* The last processes that the current step may be waiting for. Any process writes them. */
-static _Atomic(uint64_t) needed[NEEDED_MAX], needed_count;
+/* Its current step. */
+static struct {
+    _Atomic(uint64_t) stopping;
+    /* The last processes that it may be waiting for. Any process writes them. */
+    _Atomic(uint64_t) needed[NEEDED_MAX], needed_count;
+} step;
 
 /* ---- in the process that looks a name up, in the runtime ---- */
 
@@ -49,20 +56,21 @@ static bool names_is_old(uint64_t id)
 
 static bool names_find(const struct esi_version *version, es_term name, es_pid *out)
 {
-    pthread_mutex_lock(&lock);
-    const struct name_alias *alias = aliases;
+    pthread_mutex_lock(&aliases.lock);
+    const struct name_alias *alias = aliases.newest;
     while (alias && (alias->version != version || !es_equal(alias->name, name)))
         alias = alias->next;
     if (alias)
         *out = alias->pid;
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&aliases.lock);
     return alias != NULL;
 }
 
 static uint64_t names_unless_hidden(const struct esi_version *version, uint64_t found)
 {
     es_pid unused;
-    return found && target == esi_version_current && names_find(version, esi_from_local_pid(found), &unused)
+    return found && change.target == esi_version_current &&
+                   names_find(version, esi_from_local_pid(found), &unused)
                ? 0
                : found;
 }
@@ -86,7 +94,7 @@ static bool process_is_in_phase(const struct esi_process *p, int phase)
 static bool names_is_needed(uint64_t id)
 {
     for (int i = 0; i < NEEDED_MAX; i++) {
-        if (needed[i] == id)
+        if (step.needed[i] == id)
             return true;
     }
     return false;
@@ -101,16 +109,16 @@ static bool names_delays_start(const struct esi_process *self)
 /* A step of the plan may be waiting for the process itself. */
 static bool names_may_wait(const struct esi_process *self)
 {
-    if (!is_awaiting || target != esi_version_current || esi_process_is_ending(self) ||
+    if (!change.is_awaiting || change.target != esi_version_current || esi_process_is_ending(self) ||
         process_supervises(self))
         return false;
-    if (has_started_all && !has_isolation_failed)
+    if (change.has_started_all && !change.has_isolation_failed)
         return false;
     if (process_is_in_phase(self, ESI_GEN_ENDING) || names_delays_start(self))
         return false;
     es_info info = {.parent.id = self->id};
     while (es_process_info(info.parent, &info)) {
-        if (info.pid.id == stopping)
+        if (info.pid.id == step.stopping)
             return false;
     }
     return true;
@@ -120,13 +128,13 @@ static uint64_t names_await(struct esi_process *self, const struct esi_version *
                             int64_t timeout_ms)
 {
     uint64_t unset = 0;
-    atomic_compare_exchange_strong(&await_deadline_ns, &unset, esi_deadline_in_ms(AWAIT_MS));
+    atomic_compare_exchange_strong(&change.await_deadline_ns, &unset, esi_deadline_in_ms(AWAIT_MS));
     const uint64_t own_deadline_ns = esi_deadline_in_ms(timeout_ms);
     for (;;) {
         const uint64_t now_ns = esi_clock_now_ns();
-        const bool may_wait = now_ns < await_deadline_ns && names_may_wait(self);
+        const bool may_wait = now_ns < change.await_deadline_ns && names_may_wait(self);
         const uint64_t found = names_look_up(version, name);
-        if (!may_wait || (found && found != stopping))
+        if (!may_wait || (found && found != step.stopping))
             return found;
         if (now_ns >= own_deadline_ns)
             return 0;
@@ -138,26 +146,26 @@ static uint64_t names_await(struct esi_process *self, const struct esi_version *
 static uint64_t names_decide(struct esi_process *self, const struct esi_version *version, es_term name,
                              uint64_t found, int64_t timeout_ms)
 {
-    if (is_isolating && version == esi_version_candidate && names_is_old(found) &&
+    if (change.is_isolating && version == esi_version_candidate && names_is_old(found) &&
         version != esi_version_current) {
-        has_isolation_failed = true;
+        change.has_isolation_failed = true;
         if (esi_process_is_ending(self))
             return 0;
         esi_process_doom(self, es_lend(ES_TUPLE(es_am_shutdown, started_too_early)));
         esi_end_now(self);
     }
-    if (target != esi_version_current && version != target)
+    if (change.target != esi_version_current && version != change.target)
         return found;
     es_pid alias;
     found = names_unless_hidden(version, found);
     if (names_find(version, name, &alias) && es_process_info(alias, &(es_info){0}))
         found = alias.id;
-    else if ((!found || found == stopping) && (awaits_any || names_find(NULL, name, &alias)))
+    else if ((!found || found == step.stopping) && (change.awaits_any || names_find(NULL, name, &alias)))
         found = names_await(self, version, name, timeout_ms);
     else if (!found) /* the last child may have started since the caller's lookup */
         found = names_look_up(version, name);
-    if (found && is_awaiting && names_delays_start(self) && !names_is_needed(found))
-        needed[needed_count++ % NEEDED_MAX] = found;
+    if (found && change.is_awaiting && names_delays_start(self) && !names_is_needed(found))
+        step.needed[step.needed_count++ % NEEDED_MAX] = found;
     return found;
 }
 
@@ -166,7 +174,7 @@ static uint64_t names_resolve(es_term name, uint64_t found, int64_t timeout_ms)
 {
     struct esi_process *self = esi_current_process();
     const struct esi_version *version = self ? esi_version_at((uintptr_t)self->function) : NULL;
-    if (!version || self->id == esi_release_handler || (has_ended && version == target))
+    if (!version || self->id == esi_release_handler || (change.has_ended && version == change.target))
         return found;
     if (esi_current_is_in_runtime())
         return names_decide(self, version, name, found, timeout_ms);
@@ -180,9 +188,9 @@ static uint64_t names_resolve(es_term name, uint64_t found, int64_t timeout_ms)
 
 static void names_remove_aliases(bool keeps_old)
 {
-    const uint32_t before = esi_uninterrupted_lock(&lock);
-    for (struct name_alias **link = &aliases, *alias; (alias = *link);) {
-        if (keeps_old && alias->version && alias->version != target) {
+    const uint32_t before = esi_uninterrupted_lock(&aliases.lock);
+    for (struct name_alias **link = &aliases.newest, *alias; (alias = *link);) {
+        if (keeps_old && alias->version && alias->version != change.target) {
             link = &alias->next;
             continue;
         }
@@ -190,39 +198,39 @@ static void names_remove_aliases(bool keeps_old)
         esi_drop_outside(alias->name);
         esi_free(alias);
     }
-    if (!aliases)
+    if (!aliases.newest)
         esi_name_hooks.resolve = NULL;
-    esi_uninterrupted_unlock(&lock, before);
+    esi_uninterrupted_unlock(&aliases.lock, before);
 }
 
 void esi_names_end(void)
 {
-    is_isolating = false;
-    is_awaiting = false;
-    awaits_any = false;
-    has_ended = true;
+    change.is_isolating = false;
+    change.is_awaiting = false;
+    change.awaits_any = false;
+    change.has_ended = true;
     esi_names_begin_step(ES_NO_PID);
-    names_remove_aliases(target == esi_version_current);
+    names_remove_aliases(change.target == esi_version_current);
 }
 
 void esi_names_clear(void)
 {
-    has_isolation_failed = false;
-    has_ended = false;
-    await_deadline_ns = 0;
+    change.has_isolation_failed = false;
+    change.has_ended = false;
+    change.await_deadline_ns = 0;
     esi_transition_waited_ns = 0;
     names_remove_aliases(false);
 }
 
 void esi_names_isolate(void)
 {
-    is_isolating = true;
+    change.is_isolating = true;
     esi_name_hooks.resolve = names_resolve;
 }
 
 bool esi_names_isolation_has_failed(void)
 {
-    return has_isolation_failed;
+    return change.has_isolation_failed;
 }
 
 es_err esi_names_add_alias(const struct esi_version *to, const struct esi_version *version, es_term name,
@@ -231,17 +239,17 @@ es_err esi_names_add_alias(const struct esi_version *to, const struct esi_versio
     struct name_alias model = {.version = version, .pid = pid};
     if (esi_keep_outside(name, &model.name) != ES_OK)
         return ES_ENOMEM;
-    const uint32_t before = esi_uninterrupted_lock(&lock);
+    const uint32_t before = esi_uninterrupted_lock(&aliases.lock);
     struct name_alias *alias = esi_alloc(sizeof *alias);
     if (alias) {
-        model.next = aliases;
+        model.next = aliases.newest;
         *alias = model;
-        aliases = alias;
+        aliases.newest = alias;
     } else {
         esi_drop_outside(model.name);
     }
-    esi_uninterrupted_unlock(&lock, before);
-    target = to;
+    esi_uninterrupted_unlock(&aliases.lock, before);
+    change.target = to;
     esi_name_hooks.resolve = names_resolve;
     return alias ? ES_OK : ES_ENOMEM;
 }
@@ -253,22 +261,22 @@ es_err esi_names_hide(const struct esi_version *to, es_pid pid)
 
 es_err esi_names_await(const struct esi_version *to, es_term name)
 {
-    target = to;
-    is_awaiting = true;
+    change.target = to;
+    change.is_awaiting = true;
     esi_name_hooks.resolve = names_resolve;
     if (es_is_none(name))
-        awaits_any = true;
-    return awaits_any ? ES_OK : esi_names_add_alias(to, NULL, name, ES_NO_PID);
+        change.awaits_any = true;
+    return change.awaits_any ? ES_OK : esi_names_add_alias(to, NULL, name, ES_NO_PID);
 }
 
 void esi_names_set_all_started(bool is_true)
 {
-    has_started_all = is_true;
+    change.has_started_all = is_true;
 }
 
 void esi_names_begin_step(es_pid pid)
 {
-    stopping = pid.id;
+    step.stopping = pid.id;
     for (int i = 0; i < NEEDED_MAX; i++)
-        needed[i] = 0;
+        step.needed[i] = 0;
 }

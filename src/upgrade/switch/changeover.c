@@ -35,9 +35,12 @@ enum {
 };
 
 static struct esi_change *const change = &esi_change;
-static uint64_t overdue_ns; /* from then on a conversion counts as one that does not return */
-static int64_t timeout_ms;
-static const struct esi_version *left_version; /* the version that the last change has left */
+/* What only the leader knows of the last change. */
+static struct {
+    const struct esi_version *left_version;
+    int64_t timeout_ms;
+    uint64_t overdue_ns; /* from then on a conversion counts as one that does not return */
+} last;
 
 static void lock(void)
 {
@@ -165,8 +168,8 @@ static bool changeover_is_dry(const struct esi_changeover *changeover)
 
 static void changeover_set_timeout(int64_t time_ms)
 {
-    overdue_ns = esi_deadline_in_ms(time_ms);
-    timeout_ms = time_ms;
+    last.overdue_ns = esi_deadline_in_ms(time_ms);
+    last.timeout_ms = time_ms;
 }
 
 static es_err changeover_begin(const struct esi_changeover *changeover, struct esi_routes *routes,
@@ -196,7 +199,7 @@ static es_err changeover_begin(const struct esi_changeover *changeover, struct e
     changeover_set_phase(changeover_is_dry(changeover) ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED);
     unlock();
     changeover_set_timeout(changeover->timeout_ms);
-    left_version = changeover->from ? changeover->from : esi_version_current;
+    last.left_version = changeover->from ? changeover->from : esi_version_current;
     return ES_OK;
 }
 
@@ -254,7 +257,7 @@ static void skip_asked(void)
         member->is_lazy = true;
         esi_member_set_state(member, ESI_MEMBER_LAZY);
     }
-    overdue_ns = esi_deadline_in_ms(timeout_ms);
+    last.overdue_ns = esi_deadline_in_ms(last.timeout_ms);
 }
 
 static void fail_for_ended_supervisors(void)
@@ -271,14 +274,14 @@ static void prepare_all(struct esi_process *self, int skip_rounds)
     for (;;) {
         const uint64_t now_ns = esi_clock_now_ns();
         lock();
-        if (now_ns >= overdue_ns && skip_rounds > 0) {
+        if (now_ns >= last.overdue_ns && skip_rounds > 0) {
             skip_rounds--;
             skip_asked();
         }
         const bool are_late = late_count() > 0, are_free = change->count[ESI_MEMBER_FREE] > 0;
         const bool are_suspended = change->count[ESI_MEMBER_SUSPENDED] > 0,
                    has_progress = steps != change->steps;
-        if (now_ns >= overdue_ns && (are_late || are_free))
+        if (now_ns >= last.overdue_ns && (are_late || are_free))
             fail_for_timeout();
         if (change->error != ES_OK || (!are_late && !are_free))
             return;
@@ -397,7 +400,7 @@ static void kill_working(void)
         const bool is_working =
             member->state == ESI_MEMBER_WORKING &&
             (change->phase != ESI_CHANGE_COMMITTED ||
-             (int64_t)(esi_clock_now_ns() - member->begun_ns) / ESI_NS_PER_MS >= timeout_ms) &&
+             (int64_t)(esi_clock_now_ns() - member->begun_ns) / ESI_NS_PER_MS >= last.timeout_ms) &&
             !(member->is_supervisor && change->phase == ESI_CHANGE_COMMITTED);
         unlock();
         esi_leave();
@@ -436,7 +439,7 @@ static void late_act(enum late_action action, const char *outcome)
             continue;
         if (++count <= LISTED_MAX) {
             esi_process_describe(pid, process, sizeof process);
-            esi_release_log("  %s is busy in version %s%s", process, left_version->name, outcome);
+            esi_release_log("  %s is busy in version %s%s", process, last.left_version->name, outcome);
         }
         if (action != LATE_LIST)
             esi_release_kill(pid);
@@ -470,7 +473,7 @@ static es_err changeover_try_to_settle(bool leaves_late)
     char process[ESI_DESCRIPTION_BYTES];
     if (change->phase == ESI_CHANGE_NONE)
         return ES_OK;
-    if (esi_clock_now_ns() >= overdue_ns && !esi_pause_ended_within(timeout_ms))
+    if (esi_clock_now_ns() >= last.overdue_ns && !esi_pause_ended_within(last.timeout_ms))
         kill_working();
     esi_enter();
     note_ended_members();
@@ -530,7 +533,7 @@ es_err esi_changeover_check_configure(void)
 /* A process that only waits for the answer of a late one gets the time to go on without it. */
 void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms)
 {
-    if (change->phase != ESI_CHANGE_COMMITTED || version != left_version ||
+    if (change->phase != ESI_CHANGE_COMMITTED || version != last.left_version ||
         esi_changeover_settle(wait_ms / 2) == ES_OK)
         return;
     esi_enter();
@@ -599,9 +602,10 @@ static es_err changeover_finish_last(const struct esi_changeover *next)
     if (is_dry || (next->mode != ESI_CHANGEOVER_FORCED && !next->skips))
         return es_fail(ES_EBUSY, "%s. --skip-busy continues without it%s", cause,
                        is_dry ? ", but not in a dry run" : "");
-    if (left_version != next->to && next->kills && (next->skips || esi_clock_now_ns() >= overdue_ns))
+    if (last.left_version != next->to && next->kills &&
+        (next->skips || esi_clock_now_ns() >= last.overdue_ns))
         late_act(LATE_KILL, ": killed");
-    else if (left_version != next->to)
+    else if (last.left_version != next->to)
         late_act(LATE_LIST, ", and stays there until it exits");
     return changeover_try_to_settle(true);
 }

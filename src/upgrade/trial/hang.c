@@ -24,23 +24,28 @@ enum { BUSY_MAX = 256, MESSAGES_MAX = 1000, YIELD_EVERY = 4096 };
 
 /* The oldest comes first. Further processes get their entries when these have returned. */
 static struct {
-    es_pid pid;
-    int64_t since_ns;
-    int64_t retry_ns; /* when its last known wait began, as between two attempts to reach a database */
-} busy[BUSY_MAX];
-static int busy_count;
+    int count;
+    struct {
+        es_pid pid;
+        int64_t since_ns;
+        int64_t retry_ns; /* when its last known wait began, as between two attempts to reach a database */
+    } all[BUSY_MAX];
+} busy;
 
-static _Atomic(uint64_t) hanging; /* the pid id of the process that has raised the alarm */
-static _Atomic(bool) is_for_input;
-
-/* One client may have asked for a long wait. The probes of each check count the connections that hang. */
+/* One client may have asked for a long wait, so one connection that hangs raises no alarm. */
 enum { CONNECTIONS_MIN = 5 };
-static _Atomic(int) connection_count;
-static int64_t hang_limit_ns;
+
+/* What the probes of the last check have found. */
+static struct {
+    int64_t limit_ns;
+    _Atomic(int) connection_count;
+    _Atomic(uint64_t) hanging; /* the pid id of the process that has raised the alarm */
+    _Atomic(bool) is_for_input;
+} found;
 
 void esi_hang_reset(void)
 {
-    busy_count = 0;
+    busy.count = 0;
 }
 
 static bool hang_is_in_callback(es_pid pid)
@@ -52,26 +57,26 @@ static bool hang_is_in_callback(es_pid pid)
 
 static void hang_add(es_pid pid)
 {
-    for (int i = 0; i < busy_count; i++)
-        if (es_pid_equal(busy[i].pid, pid))
+    for (int i = 0; i < busy.count; i++)
+        if (es_pid_equal(busy.all[i].pid, pid))
             return;
-    esi_assert(busy_count < BUSY_MAX);
+    esi_assert(busy.count < BUSY_MAX);
     esi_member_flag(pid.id);
-    busy[busy_count].pid = pid;
-    busy[busy_count].retry_ns = 0;
-    busy[busy_count++].since_ns = esi_active_now_ns();
+    busy.all[busy.count].pid = pid;
+    busy.all[busy.count].retry_ns = 0;
+    busy.all[busy.count++].since_ns = esi_active_now_ns();
 }
 
 void esi_hang_scan(void)
 {
     struct esi_kin process;
     int kept = 0;
-    for (int i = 0; i < busy_count; i++)
-        if (hang_is_in_callback(busy[i].pid) &&
-            (esi_process_slot(busy[i].pid.id)->flags & ESI_FLAG_SAFE_POINT))
-            busy[kept++] = busy[i];
-    busy_count = kept;
-    for (uint64_t index = 0, seen = 1; busy_count < BUSY_MAX && esi_kin_next(&index, &process); seen++) {
+    for (int i = 0; i < busy.count; i++)
+        if (hang_is_in_callback(busy.all[i].pid) &&
+            (esi_process_slot(busy.all[i].pid.id)->flags & ESI_FLAG_SAFE_POINT))
+            busy.all[kept++] = busy.all[i];
+    busy.count = kept;
+    for (uint64_t index = 0, seen = 1; busy.count < BUSY_MAX && esi_kin_next(&index, &process); seen++) {
         if (hang_is_in_callback(process.pid))
             hang_add(process.pid);
         if (seen % YIELD_EVERY == 0)
@@ -81,7 +86,7 @@ void esi_hang_scan(void)
 
 es_pid esi_hang_since(int64_t time_ns)
 {
-    return busy_count > 0 && busy[0].since_ns <= time_ns ? busy[0].pid : ES_NO_PID;
+    return busy.count > 0 && busy.all[0].since_ns <= time_ns ? busy.all[0].pid : ES_NO_PID;
 }
 
 /* In the runtime. A probe may arrive when the callback has returned, or the trial is over. */
@@ -90,8 +95,8 @@ static void hang_alarm(es_pid pid, bool has_input)
     const struct esi_trial_state state = esi_trial_state();
     if (!esi_trial_applies(state, ESI_TRIAL_RULE_HANG) || !hang_is_in_callback(pid))
         return;
-    hanging = pid.id;
-    is_for_input = has_input;
+    found.hanging = pid.id;
+    found.is_for_input = has_input;
     esi_trial_raise_alarm(state, ESI_TRIAL_RULE_HANG);
 }
 
@@ -125,7 +130,7 @@ static void hang_probe_arrive(struct esi_process *self, struct esi_message *sign
 {
     int left = MESSAGES_MAX;
     if (signal->words[0] && esi_connection_neglects_input(self) && !hang_waits_for_others(self)) {
-        const int count = ++connection_count;
+        const int count = ++found.connection_count;
         if (count >= CONNECTIONS_MIN)
             hang_alarm(esi_process_pid(self), true);
     }
@@ -164,17 +169,17 @@ void esi_hang_check(int64_t limit_ns)
 {
     const int64_t time_ns = esi_active_now_ns() - limit_ns;
     es_info info;
-    hang_limit_ns = limit_ns;
-    connection_count = 0;
+    found.limit_ns = limit_ns;
+    found.connection_count = 0;
     esi_enter();
-    for (int i = 0; i < busy_count; i++) {
-        if (!es_process_info(busy[i].pid, &info))
+    for (int i = 0; i < busy.count; i++) {
+        if (!es_process_info(busy.all[i].pid, &info))
             continue;
         const bool is_awake = info.state == ES_STATE_RUNNING || info.state == ES_STATE_RUNNABLE;
         if (!is_awake)
-            busy[i].retry_ns = esi_active_now_ns() - (es_now_ns() - info.since_ns);
-        if (busy[i].since_ns <= time_ns)
-            hang_probe(&info, limit_ns, busy[i].retry_ns <= time_ns);
+            busy.all[i].retry_ns = esi_active_now_ns() - (es_now_ns() - info.since_ns);
+        if (busy.all[i].since_ns <= time_ns)
+            hang_probe(&info, limit_ns, busy.all[i].retry_ns <= time_ns);
     }
     esi_leave();
 }
@@ -184,6 +189,6 @@ void esi_hang_explain(char *out, size_t size)
     esi_assert(size >= ESI_REFUSAL_BYTES);
     const int length =
         snprintf(out, size, "it hangs: %s waits behind a callback that has run for %.0f s, in ",
-                 is_for_input ? "input" : "a call", (double)hang_limit_ns / ESI_NS_PER_S);
-    esi_process_describe((es_pid){.id = hanging}, out + length, size - (size_t)length);
+                 found.is_for_input ? "input" : "a call", (double)found.limit_ns / ESI_NS_PER_S);
+    esi_process_describe((es_pid){.id = found.hanging}, out + length, size - (size_t)length);
 }

@@ -10,8 +10,11 @@
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
 
-static char counted[ESI_VERSION_BYTES]; /* "": no trial of this node is counted */
-static int64_t counted_until_ns;
+/* The trial of this node that `attempts` has. */
+static struct {
+    char version[ESI_VERSION_BYTES]; /* "": none */
+    int64_t until_ns;
+} counted;
 
 static bool version_is_decided(const char *version)
 {
@@ -45,8 +48,8 @@ void esi_killed_trials_refuse(void)
 /* After a failure the next update tries again. */
 static void killed_trials_forget(void)
 {
-    if (*counted && esi_attempts_forget(ESI_ATTEMPT_TRIAL, counted))
-        *counted = '\0';
+    if (*counted.version && esi_attempts_forget(ESI_ATTEMPT_TRIAL, counted.version))
+        *counted.version = '\0';
 }
 
 void esi_killed_trials_begin(const char *version)
@@ -54,25 +57,25 @@ void esi_killed_trials_begin(const char *version)
     killed_trials_forget();
     if (!esi_attempts_add(ESI_ATTEMPT_TRIAL, version, 1))
         return;
-    snprintf(counted, sizeof counted, "%s", version);
-    counted_until_ns = es_now_ns() + ESI_LOOP_S * (int64_t)ESI_NS_PER_S;
+    snprintf(counted.version, sizeof counted.version, "%s", version);
+    counted.until_ns = es_now_ns() + ESI_LOOP_S * (int64_t)ESI_NS_PER_S;
 }
 
 static bool version_is_counted(const struct esi_version *version)
 {
-    return version && strcmp(version->name, counted) == 0;
+    return version && strcmp(version->name, counted.version) == 0;
 }
 
 void esi_killed_trials_update(void)
 {
     const bool is_on_trial = esi_version_is_on_trial() && version_is_counted(esi_version_current);
     const bool is_tried = is_on_trial || version_is_counted(esi_version_candidate);
-    if (!is_tried || es_now_ns() >= counted_until_ns)
+    if (!is_tried || es_now_ns() >= counted.until_ns)
         killed_trials_forget();
 }
 
 void esi_killed_trials_close(void)
 {
     killed_trials_forget();
-    *counted = '\0';
+    *counted.version = '\0';
 }

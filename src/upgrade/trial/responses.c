@@ -36,11 +36,13 @@ static struct watched_server {
 } server;
 
 /* relaxed: each count stands by itself, and a later check finds what this one misses. */
-static _Atomic int64_t successes, errors;
+static struct {
+    _Atomic int64_t successes, errors;
+} replies;
 
 static void server_count(bool is_error)
 {
-    atomic_fetch_add_explicit(is_error ? &errors : &successes, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(is_error ? &replies.errors : &replies.successes, 1, memory_order_relaxed);
 }
 
 /* Follows a restart. Another kind of process may have the name, and must not get the request. */
@@ -59,8 +61,8 @@ void esi_responses_watch_server(es_atom name, const struct esi_excess *excess, s
     es_info info;
     if (!es_process_info(es_whereis(name), &info))
         return;
-    successes = 0;
-    errors = 0;
+    replies.successes = 0;
+    replies.errors = 0;
     server = (struct watched_server){
         .name = name, .function = info.function, .watch = {.old = old, .excess = *excess}};
     server_follow();
@@ -76,8 +78,8 @@ static void server_unwatch(void)
 /* Returns the replies since the canary began. */
 static struct esi_errors server_take(void)
 {
-    const int64_t new_errors = atomic_exchange_explicit(&errors, 0, memory_order_relaxed);
-    const int64_t new_successes = atomic_exchange_explicit(&successes, 0, memory_order_relaxed);
+    const int64_t new_errors = atomic_exchange_explicit(&replies.errors, 0, memory_order_relaxed);
+    const int64_t new_successes = atomic_exchange_explicit(&replies.successes, 0, memory_order_relaxed);
     const struct esi_errors before = server.watch.excess.counted;
     return (struct esi_errors){before.calls + new_successes + new_errors, before.errors + new_errors};
 }

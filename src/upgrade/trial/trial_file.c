@@ -15,8 +15,10 @@
 
 enum { PATH_BYTES = PATH_MAX + 16, TEXT_BYTES = 256 };
 
-static char in_file[ESI_VERSION_BYTES]; /* "": there is no file */
-static bool is_left;                    /* the note is set, and the file stays for the next start */
+static struct {
+    char version[ESI_VERSION_BYTES]; /* "": there is no file */
+    bool is_left;                    /* the note is set, and the file stays for the next start */
+} file;
 
 static const char *trial_file_path(char out[static PATH_BYTES])
 {
@@ -42,27 +44,27 @@ static void trial_file_parse(char out[static ESI_VERSION_BYTES])
 
 void esi_trial_file_read(void)
 {
-    *in_file = '\0';
-    is_left = false;
+    *file.version = '\0';
+    file.is_left = false;
     esi_release_set_left(NULL);
     if (esi_node_is_simulated())
         return;
-    trial_file_parse(in_file);
-    if (!*in_file || esi_version_is_on_trial() || esi_record_was_good(&esi_release_record, in_file))
+    trial_file_parse(file.version);
+    if (!*file.version || esi_version_is_on_trial() || esi_record_was_good(&esi_release_record, file.version))
         return;
-    esi_release_set_left(in_file);
-    if (esi_record_refusal(&esi_release_record, in_file)) /* the log and the status have that already */
+    esi_release_set_left(file.version);
+    if (esi_record_refusal(&esi_release_record, file.version)) /* the log and the status have that already */
         return;
-    is_left = true;
+    file.is_left = true;
     esi_release_note_set(ESI_NOTE_TRIAL_LEFT,
                          "version %s was still on trial when the node stopped, so the known good version %s "
                          "runs. Upgrade again, and promote the version before the next restart",
-                         in_file, esi_version_current->name);
+                         file.version, esi_version_current->name);
 }
 
 void esi_trial_file_forget(void)
 {
-    is_left = false;
+    file.is_left = false;
     esi_release_note_clear(ESI_NOTE_TRIAL_LEFT);
 }
 
@@ -70,9 +72,9 @@ void esi_trial_file_update(void)
 {
     char path[PATH_BYTES], text[TEXT_BYTES];
     const char *version = esi_version_is_on_trial() ? esi_version_current->name : "";
-    if (is_left || strcmp(version, in_file) == 0 || esi_node_is_simulated())
+    if (file.is_left || strcmp(version, file.version) == 0 || esi_node_is_simulated())
         return;
-    snprintf(in_file, sizeof in_file, "%s", version);
+    snprintf(file.version, sizeof file.version, "%s", version);
     snprintf(text, sizeof text, FORMAT "\n%s\n", version);
     trial_file_path(path);
     const es_err error =
