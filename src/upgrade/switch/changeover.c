@@ -367,7 +367,7 @@ static bool fall_back_is_pending(void)
     const struct esi_trial_state state = esi_trial_state();
     if (change->phase != ESI_CHANGE_COMMITTED || change->is_forced || state.phase != ESI_TRIAL_FALLING_BACK)
         return false;
-    return state.rule != ESI_TRIAL_RULE_HEALTH && state.rule != ESI_TRIAL_RULE_KIND;
+    return state.rule != ESI_TRIAL_RULE_HEALTH;
 }
 
 /* Waits as long as members finish. One that is in a long callback is left behind. */
