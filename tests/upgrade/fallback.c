@@ -282,9 +282,74 @@ BUGS_STORY(only_the_same_kind_withdraws_a_refusal_for_a_kind)
     CRASH(aborts_in_new, 5);
     EXPECT(RUNS("1"));
     CRASH(faults_in_old, 10);
-    CRASH(aborts_in_new, 4);
+    CRASH(aborts_elsewhere, 10);
     EXPECT(!is_withdrawn());
     CRASH(aborts_in_new, 1);
+    EXPECT(is_withdrawn());
+}
+
+BUGS_STORY(the_kind_also_decides_after_a_fallback_for_the_sum)
+{
+    EXPECT(UPGRADE("2") == ES_OK);
+    CRASH(aborts_in_new, 5);
+    EXPECT(status_has("refused: it has crashed 5 times"));
+    CRASH(aborts_in_old, 10);
+    CRASH_WITH(exits_with, es_am_noproc, 10);
+    EXPECT(!is_withdrawn());
+    CRASH(aborts_in_new, 1);
+    EXPECT(is_withdrawn());
+}
+
+BUGS_STORY(a_crash_of_that_kind_before_the_trials_withdraws_the_refusal_but_only_twice)
+{
+    CRASH(aborts_in_old, 1);
+    for (int round = 1; round <= 3; round++) {
+        es_sleep(100000);
+        EXPECT(UPGRADE("2") == ES_OK);
+        CRASH(aborts_in_old, 5);
+        EXPECT(RUNS("1"));
+        EXPECT(is_withdrawn() == (round < 3));
+    }
+}
+
+BUGS_STORY(a_crash_of_an_earlier_good_version_does_not)
+{
+    CRASH(aborts_in_new, 1);
+    EXPECT(UPGRADE("3") == ES_OK);
+    EXPECT(DO(PROMOTE) == ES_OK);
+    EXPECT(UPGRADE("2") == ES_OK);
+    CRASH(aborts_in_new, 5);
+    EXPECT(RUNS("3"));
+    EXPECT(!is_withdrawn());
+}
+
+/* The known good version has had the old bug once. */
+static void upgrade_and_meet_old_bug(int count)
+{
+    CRASH(aborts_in_old, 1);
+    es_sleep(100000);
+    EXPECT(UPGRADE("2") == ES_OK);
+    CRASH(aborts_in_old, count);
+}
+
+BUGS_STORY(an_old_bug_among_the_crashes_does_not_excuse_a_new_one)
+{
+    upgrade_and_meet_old_bug(2);
+    CRASH(aborts_in_new, 2);
+    CRASH(faults_in_old, 1);
+    EXPECT(RUNS("1"));
+    EXPECT(!is_withdrawn());
+}
+
+BUGS_STORY(nor_crashes_without_a_kind_for_which_only_their_like_count)
+{
+    upgrade_and_meet_old_bug(1);
+    CRASH_WITH(exits_with, es_am_noproc, 4);
+    EXPECT(RUNS("1"));
+    CRASH(aborts_in_old, 20);
+    CRASH_WITH(exits_with, es_am_noproc, 4);
+    EXPECT(!is_withdrawn());
+    CRASH_WITH(exits_with, es_am_noproc, 1);
     EXPECT(is_withdrawn());
 }
 

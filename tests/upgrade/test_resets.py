@@ -249,6 +249,15 @@ class Outages(Device):
         self.assertEqual(self.node.wait(), 1)
         self.is_withdrawn_after('a supervisor would have given up')
 
+    def test_one_that_gives_up_over_another_kind_of_crash_withdraws_nothing(self):
+        self.on('heartbeat')
+        self.up()
+        self.engset('upgrade', 'app', 3)
+        self.on('beat-crashes')  # only in version 2
+        self.on('work-crashes')
+        self.assertEqual(self.node.wait(), 1)
+        self.assertIn('refused 3 a supervisor would have given up', self.file('record'))
+
     def test_it_also_waits_in_the_control_for_another_rule(self):
         for version in 2, 3:
             shutil.rmtree(self.home / f'app/{version}')

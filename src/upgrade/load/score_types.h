@@ -6,10 +6,12 @@
 
 enum esi_score {
     ESI_SCORE_CRASHES,
-    ESI_SCORE_VIOLATIONS, /* those of the crashes that broke a contract */
+    ESI_SCORE_VIOLATIONS,   /* those of the crashes that broke a contract */
+    ESI_SCORE_WITHOUT_KIND, /* those that have no kind */
     ESI_SCORE_TIMEOUTS,
-    ESI_SCORE_FAILURES, /* of es_release_count_failure() */
-    ESI_SCORE_STARTS,   /* of behaviours */
+    ESI_SCORE_FAILURES,        /* of es_release_count_failure() */
+    ESI_SCORE_STARTS,          /* of behaviours */
+    ESI_SCORE_FAILED_RESTARTS, /* of children */
     ESI_SCORES
 };
 

@@ -15,14 +15,17 @@
 #include "upgrade/trial/scores.h"
 #include "upgrade/trial/trial.h"
 
+static bool score_is_too_high(const struct esi_version *version, enum esi_score score)
+{
+    return esi_verdict_crashes_too_often(esi_score_of(version, score), esi_score_of_baseline(score));
+}
+
 /* Adds 1 to a score, and raises the alarm for `rule` if that is now too far above the baseline. */
 static void alarm_count(struct esi_version *version, enum esi_score score, enum esi_trial_rule rule)
 {
     const struct esi_trial_state state = esi_trial_state();
     esi_score_add(version, score);
-    if (version != esi_version_current || !esi_trial_applies(state, rule))
-        return;
-    if (esi_verdict_crashes_too_often(esi_score_of(version, score), esi_score_of_baseline(score)))
+    if (version == esi_version_current && score_is_too_high(version, score))
         esi_trial_raise_alarm(state, rule);
 }
 
@@ -73,24 +76,34 @@ static void crash_find_functions(const struct esi_process *self, const struct es
     }
 }
 
-static void alarm_count_kind(const struct esi_process *self, struct esi_version *version, es_term reason)
+/* Counts the crash under its kind. False: it has none. */
+static bool crash_count_kind(const struct esi_process *self, struct esi_version *version, es_term reason,
+                             struct esi_kind *out)
 {
     uintptr_t functions[2];
-    struct esi_kind kind;
     crash_find_functions(self, version, functions);
-    if (!esi_kind_of(reason, functions[0], functions[1], &kind))
-        return;
-    esi_kinds_add(version, &kind);
-    const struct esi_trial_state state = esi_trial_state();
-    if (version != esi_version_current)
-        return;
-    bool is_broken = false;
-    if (state.phase == ESI_TRIAL_ON_TRIAL)
-        is_broken = esi_kinds_blame(version, &kind);
-    else if (state.phase == ESI_TRIAL_CONTROL && state.rule == ESI_TRIAL_RULE_KIND)
-        is_broken = esi_kinds_repeats_verdict(version, &kind);
-    if (is_broken)
-        esi_trial_raise_alarm(state, ESI_TRIAL_RULE_KIND);
+    if (esi_kind_of(reason, functions[0], functions[1], out) && esi_kinds_add(version, out))
+        return true;
+    esi_score_add(version, ESI_SCORE_WITHOUT_KIND);
+    return false;
+}
+
+/* The current version has crashed in `kind`; NULL: in none. Returns the rule that it has thereby broken, or none. */
+static enum esi_trial_rule crash_find_broken_rule(const struct esi_version *version,
+                                                  enum esi_trial_phase phase, const struct esi_kind *kind)
+{
+    if (phase == ESI_TRIAL_ON_TRIAL) {
+        if (score_is_too_high(version, ESI_SCORE_CRASHES))
+            return ESI_TRIAL_RULE_CRASHES;
+        if (kind && esi_kinds_blame(version, kind))
+            return ESI_TRIAL_RULE_KIND;
+    } else if (phase == ESI_TRIAL_CONTROL) {
+        if (kind && esi_kinds_is_cause(kind))
+            return ESI_TRIAL_RULE_KIND;
+        if (!kind && score_is_too_high(version, ESI_SCORE_WITHOUT_KIND))
+            return ESI_TRIAL_RULE_CRASHES;
+    }
+    return ESI_TRIAL_RULE_NONE;
 }
 
 /* NULL: the crash is not that of a version. */
@@ -113,8 +126,16 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
         return;
     if (es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol))
         esi_score_add(version, ESI_SCORE_VIOLATIONS);
-    alarm_count(version, ESI_SCORE_CRASHES, ESI_TRIAL_RULE_CRASHES);
-    alarm_count_kind(self, version, reason);
+    /* The kind comes first, so that the control knows it for each crash that has contributed to the alarm. */
+    struct esi_kind kind;
+    const bool has_kind = crash_count_kind(self, version, reason, &kind);
+    esi_score_add(version, ESI_SCORE_CRASHES);
+    const struct esi_trial_state state = esi_trial_state();
+    if (version != esi_version_current)
+        return;
+    const enum esi_trial_rule rule = crash_find_broken_rule(version, state.phase, has_kind ? &kind : NULL);
+    if (rule != ESI_TRIAL_RULE_NONE)
+        esi_trial_raise_alarm(state, rule);
 }
 
 /* After a restart the kinds of the known good version are unknown, so no kind is new. */
@@ -182,8 +203,10 @@ void esi_release_kill(es_pid pid)
 void esi_release_restart_failed(const void *address)
 {
     struct esi_version *version = esi_version_at((uintptr_t)address);
-    if (version && !esi_trial_is_lenient())
-        version->scores.failing_supervisor = es_self().id;
+    if (!version || esi_trial_is_lenient())
+        return;
+    version->scores.failing_supervisor = es_self().id;
+    esi_score_add(version, ESI_SCORE_FAILED_RESTARTS);
 }
 
 static bool version_has_failed(const struct esi_version *version)

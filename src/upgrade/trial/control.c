@@ -13,8 +13,9 @@
 #include "upgrade/release/state.h"
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
+#include "upgrade/trial/kinds.h"
 #include "upgrade/trial/promotion.h"
-#include "upgrade/trial/trial.h"
+#include "upgrade/trial/scores.h"
 
 /* An updater that retries a bad version during each outage must come to an end. */
 enum { WITHDRAWALS_MAX = 2 };
@@ -25,6 +26,28 @@ static struct {
     struct esi_refusal refusal; /* that is in question; its version "": none */
     int64_t end_ns, poll_ns;
 } control;
+
+/* A supervisor also gives up over children that time out, or cannot start. */
+static double control_rise_without_kind(const struct esi_version *bad, enum esi_trial_rule rule)
+{
+    struct esi_crashes new = esi_score_of(bad, ESI_SCORE_WITHOUT_KIND);
+    struct esi_crashes old = esi_score_of_baseline(ESI_SCORE_WITHOUT_KIND);
+    if (rule == ESI_TRIAL_RULE_INTENSITY) {
+        const _Atomic int64_t *counts = bad->scores.counts, *usual = esi_baseline.scores.counts;
+        new.count += counts[ESI_SCORE_TIMEOUTS] + counts[ESI_SCORE_FAILED_RESTARTS];
+        old.count += usual[ESI_SCORE_TIMEOUTS] + usual[ESI_SCORE_FAILED_RESTARTS];
+    }
+    return esi_verdict_rise(new, old);
+}
+
+enum esi_trial_rule esi_control_choose_rule(const struct esi_version *bad, enum esi_trial_rule broken)
+{
+    if (broken == ESI_TRIAL_RULE_KIND)
+        esi_kinds_take_verdict_as_cause();
+    if (broken != ESI_TRIAL_RULE_CRASHES && broken != ESI_TRIAL_RULE_INTENSITY)
+        return broken;
+    return esi_kinds_find_cause(bad, control_rise_without_kind(bad, broken)) ? ESI_TRIAL_RULE_KIND : broken;
+}
 
 void esi_control_begin(const struct esi_version *refused)
 {
@@ -59,10 +82,11 @@ static void control_withdraw(void)
     if (esi_release_save() != ES_OK)
         es_log(ES_LOG_WARNING, "release: version %s is refused again at the next start: %s", version,
                es_last_detail());
-    esi_release_note_set(ESI_NOTE_WITHDRAWN,
-                         "the refusal of version %s is withdrawn: the known good version %s has failed in "
-                         "the same way, as in an outage. Upgrade again when that has ended",
-                         version, esi_version_current->name);
+    esi_release_note_set(
+        ESI_NOTE_WITHDRAWN,
+        "the refusal of version %s is withdrawn: the known good version %s has failed in "
+        "the same way, as in an outage or with an old bug. Upgrade again when that has ended",
+        version, esi_version_current->name);
 }
 
 /* The other rules count events, and need no polling. */
@@ -76,17 +100,25 @@ static void control_poll(enum esi_trial_rule rule)
     }
 }
 
+/* A supervisor that is about to give up fails a control of any rule. For a kind, that alone withdraws nothing. */
+static bool control_acquits(struct esi_trial_state state)
+{
+    if (state.rule == ESI_TRIAL_RULE_KIND)
+        return esi_kinds_has_had_cause(esi_version_current);
+    return state.phase == ESI_TRIAL_CONTROL_FAILED;
+}
+
 void esi_control_settle(void)
 {
-    const enum esi_trial_phase phase = esi_trial_state().phase;
-    const bool has_failed = phase == ESI_TRIAL_CONTROL_FAILED;
-    const bool has_refusal = *control.refusal.version;
-    if (!esi_phase_is_control(phase))
+    const struct esi_trial_state state = esi_trial_state();
+    if (!esi_phase_is_control(state.phase))
         return;
-    if (has_refusal && !has_failed && esi_active_now_ns() < control.end_ns)
-        return;
-    if (has_refusal && has_failed)
-        control_withdraw();
+    if (*control.refusal.version) {
+        if (control_acquits(state))
+            control_withdraw();
+        else if (state.phase == ESI_TRIAL_CONTROL && esi_active_now_ns() < control.end_ns)
+            return;
+    }
     esi_health_reset();
     esi_control_clear();
     esi_trial_step(ESI_TRIAL_EVENT_END, ESI_TRIAL_RULE_NONE);

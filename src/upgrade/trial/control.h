@@ -1,14 +1,23 @@
 /* upgrade/trial/control.h - withdraws a refusal that an outage has caused.
  *
  * A fallback is cheap, but a refusal stops an unattended updater for good. So after a fallback the known good version
- * is the control: for a minute it must pass the rule that the new one has failed, against its own earlier rate. If it
- * fails too, the new version was not the cause. The node stays in the known good version in either case.
+ * is the control, for a minute. If it fails in the same way, the new version was not the cause:
+ *
+ *   - If the crashes that caused the fallback have a kind, one crash of that kind is enough, also from before the trial.
+ *     No other crashes count, however many.
+ *   - Otherwise it must break the same rule, against its own earlier rate. Only crashes without a kind count for the sum.
+ *
+ * The node stays in the known good version in either case.
  *
  * Call from: the release handler. */
 #ifndef UPGRADE_TRIAL_CONTROL_H
 #define UPGRADE_TRIAL_CONTROL_H
 
 #include "upgrade/load/version.h"
+#include "upgrade/trial/trial.h"
+
+/* The node has just fallen back from `bad`, which has `broken` a rule. Returns the rule of the control. */
+enum esi_trial_rule esi_control_choose_rule(const struct esi_version *bad, enum esi_trial_rule broken);
 
 /* The node has fallen back from `refused`, and has recorded the refusal. Without this call, the phase of the control
  * ends at the next check. */

@@ -6,6 +6,7 @@
 #include "upgrade/release/state.h"
 #include "upgrade/trial/control.h"
 #include "upgrade/trial/killed_trials.h"
+#include "upgrade/trial/kinds.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/trial/responses.h"
 #include "upgrade/trial/scores.h"
@@ -20,6 +21,7 @@ void esi_trial_open(void)
 {
     esi_trial_clear();
     esi_baseline_set(NULL);
+    esi_kinds_remember(NULL);
     esi_control_clear();
     esi_promotion_count_work(NULL);
     esi_responses_end_period(ESI_RESPONSES_OF_REPLACED);
@@ -51,8 +53,10 @@ struct esi_trial_state esi_trial_begin_switch(struct esi_version *to)
 {
     esi_control_settle();
     const struct esi_trial_state before = esi_trial_state();
-    if (!esi_phase_is_on_trial(before.phase))
+    if (!esi_phase_is_on_trial(before.phase)) {
         esi_baseline_set(esi_version_current);
+        esi_kinds_remember(esi_version_current);
+    }
     esi_scores_begin(to);
     if (!version_is_good(to))
         esi_trial_step(ESI_TRIAL_EVENT_BEGIN, ESI_TRIAL_RULE_NONE); /* I2 */
@@ -83,11 +87,11 @@ static bool alarm_is_of_old_version(struct esi_trial_state state)
     return counts[ESI_SCORE_CRASHES] + counts[ESI_SCORE_TIMEOUTS] + counts[ESI_SCORE_FAILURES] == 0;
 }
 
-void esi_trial_commit_switch(struct esi_trial_state before, bool is_fallback)
+void esi_trial_commit_switch(struct esi_trial_state before, const struct esi_version *from, bool is_fallback)
 {
     const bool is_good = version_is_good(esi_version_current);
     if (is_fallback)
-        esi_trial_step(ESI_TRIAL_EVENT_CONTROL, before.rule); /* I2 */
+        esi_trial_step(ESI_TRIAL_EVENT_CONTROL, esi_control_choose_rule(from, before.rule)); /* I2 */
     else if (is_good)
         esi_trial_step(ESI_TRIAL_EVENT_END, ESI_TRIAL_RULE_NONE);
     else if (alarm_is_of_old_version(esi_trial_state()))

@@ -23,7 +23,7 @@ void esi_trial_prepare(struct esi_version *version);
 /* The processes are about to switch to `to`. Returns the state before, for one of the next two functions. */
 struct esi_trial_state esi_trial_begin_switch(struct esi_version *to);
 void esi_trial_abort_switch(struct esi_trial_state before);
-void esi_trial_commit_switch(struct esi_trial_state before, bool is_fallback);
+void esi_trial_commit_switch(struct esi_trial_state before, const struct esi_version *from, bool is_fallback);
 
 /* The record has the current version as known good now. */
 void esi_trial_promote(void);

@@ -30,8 +30,8 @@ enum esi_trial_phase {
     ESI_TRIAL_ON_TRIAL,       /* another version runs, or is about to */
     ESI_TRIAL_FALLING_BACK,   /* it has broken a rule, and the handler returns to the known good version */
     ESI_TRIAL_STUCK,          /* that has failed: the refused version runs until a command or a restart */
-    ESI_TRIAL_CONTROL,        /* the known good version runs again, and must keep the same rule */
-    ESI_TRIAL_CONTROL_FAILED, /* it has not, and the handler decides about the refusal */
+    ESI_TRIAL_CONTROL,        /* the known good version runs again, and is watched for the same fault */
+    ESI_TRIAL_CONTROL_FAILED, /* it has failed, and the handler decides about the refusal */
     ESI_TRIAL_PHASES
 };
 
@@ -60,7 +60,7 @@ enum esi_trial_rule {
 
 struct esi_trial_state {
     enum esi_trial_phase phase;
-    enum esi_trial_rule rule; /* that has caused the fallback; none in GOOD and ON_TRIAL */
+    enum esi_trial_rule rule; /* of the fallback, or of the control; none in GOOD and ON_TRIAL */
 };
 
 static inline bool esi_phase_is_on_trial(enum esi_trial_phase phase)

@@ -32,6 +32,12 @@ int64_t esi_verdict_crashes_max(struct esi_crashes new, struct esi_crashes old)
     return new.count;
 }
 
+double esi_verdict_rise(struct esi_crashes new, struct esi_crashes old)
+{
+    const double predicted = crash_rate(old) / crash_rate((struct esi_crashes){1, new.time_ns});
+    return (double)new.count / (1 + predicted);
+}
+
 /* A time of 2^power * (1 + quarters / 4), rounded down, has the class 4 * power + quarters. Times below 4 ns
  * have no quarters, and share class 0. */
 enum { POWER_MIN = 2, CLASS_MAX = 4 * 62 + 3 /* that of INT64_MAX */ };

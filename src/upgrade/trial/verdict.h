@@ -22,6 +22,10 @@ int64_t esi_verdict_crashes_max(struct esi_crashes new, struct esi_crashes old);
 /* Compares only the rates, without the minimum count. */
 bool esi_verdict_rate_is_higher(struct esi_crashes new, struct esi_crashes old);
 
+/* Returns the new count, divided by 1 plus the count that the old rate predicts. So the result is about 1 or less for
+ * crashes that continue as before, and equals the count for new ones. */
+double esi_verdict_rise(struct esi_crashes new, struct esi_crashes old);
+
 /* A proxy counts a call as a timeout when it has had no answer for this time. */
 enum { ESI_TRIAL_TIMEOUT_MS = 5000 };
 
