@@ -49,6 +49,13 @@ class Device(Node):
         self.node.send_signal(number)
         self.node.wait()
 
+    def kill_during_stop(self, line):
+        """As `docker stop` does if the stop takes too long. The node must drop the line of `attempts` before that."""
+        self.assertIn(line, self.file('attempts'))
+        self.node.terminate()
+        self.soon(lambda: line not in self.file('attempts'))
+        self.assertEqual(self.node.stop(signal.SIGKILL), -signal.SIGKILL)
+
 
 class Starts(Device):
     def test_after_three_starts_that_hang_the_versions_alternate_and_none_is_refused(self):
@@ -100,6 +107,13 @@ class Starts(Device):
         self.engset('run', 'app', status=1)
         self.assertNotIn('start', self.file('attempts'))
 
+    def test_nor_does_one_whose_stop_is_killed(self):
+        self.on('init-hangs')
+        self.on('stop-hangs')
+        self.boot()
+        self.soon(lambda: 'init hangs' in self.log())
+        self.kill_during_stop('start 2')
+
     def test_a_file_that_cannot_be_written_prevents_no_start(self):
         (self.home / 'app/attempts').mkdir()
         self.assertEqual(self.up(), 2)
@@ -144,6 +158,14 @@ class Trials(Device):
             self.try_version_3()
             if number == 2:
                 self.stop()
+        self.up()
+        self.assertEqual(self.file('record'), GOOD)
+
+    def test_so_does_a_stop_that_is_killed(self):
+        self.put_file('attempts', 'engset-attempts 1\ntrial 3 2\n')
+        self.try_version_3()
+        self.on('stop-hangs')
+        self.kill_during_stop('trial 3')
         self.up()
         self.assertEqual(self.file('record'), GOOD)
 

@@ -40,7 +40,7 @@
 #include "proc/node/stages.h"
 #include "supervise/application.h"
 
-ES_ATOMS(opened);
+ES_ATOMS(opened, stop_begins);
 
 static const char *const opened_already = "release_open: this node has already opened a release";
 
@@ -218,6 +218,14 @@ static void open_close(void)
     is_open = false;
 }
 
+/* The handler clears the counts of `attempts` now, since a SIGKILL may end the stop. */
+static void open_stop_begins(void)
+{
+    if (is_open)
+        es_send((es_pid){.id = esi_release_handler},
+                stop_begins); /* without memory it does so at its next check */
+}
+
 static void open_node_stops(void)
 {
     if (!is_in_run)
@@ -386,6 +394,7 @@ __attribute__((constructor(150))) static void open_register(void)
 {
     static struct esi_node_hooks hooks = {.without_processes = open_node_stops};
     esi_node_hooks_add(&hooks);
+    esi_stop_begins_hook = open_stop_begins;
     esi_behaviour_hooks.safe_point = esi_member_safe_point;
     esi_timeout_hook = esi_release_timed_out;
     esi_left_locks_is_current_hook = esi_version_is_current;

@@ -12,7 +12,7 @@ bool esi_starts_find_newest(char out[static ESI_VERSION_BYTES]);
 /* Gathers the facts for esi_choose_start(), and counts the versions that its choice skips. */
 struct esi_start_choice esi_starts_choose(void);
 
-/* The node stops. An attempt that it has counted has thereby ended. Any thread, after the last process. */
+/* The node stops. An attempt that it has counted has thereby ended. Also any thread, after the last process. */
 void esi_starts_close(void);
 
 /* The node starts in `version`. `has_older`: another node could start in an earlier good version. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "platform/clock.h"
+#include "proc/node/stages.h"
 #include "upgrade/trial/trial.h"
 #include "upgrade/release/attempts_io.h"
 #include "upgrade/release/record_io.h"
@@ -70,7 +71,7 @@ void esi_killed_trials_update(void)
 {
     const bool is_on_trial = esi_version_is_on_trial() && version_is_counted(esi_version_current);
     const bool is_tried = is_on_trial || version_is_counted(esi_version_candidate);
-    if (!is_tried || es_now_ns() >= counted.until_ns)
+    if (!is_tried || esi_stop_has_begun() || es_now_ns() >= counted.until_ns)
         killed_trials_forget();
 }
 

@@ -11,7 +11,8 @@ void esi_killed_trials_refuse(void);
 /* Counts a trial of `version`, before its code runs. */
 void esi_killed_trials_begin(const char *version);
 
-/* Clears the count if that trial has ended, or has lasted for ten minutes. Call it often during a trial. */
+/* Clears the count if that trial has ended or has lasted for ten minutes, or if the node has begun to stop. Call it
+ * often during a trial. */
 void esi_killed_trials_update(void);
 
 /* Clears it because the node stops. */
