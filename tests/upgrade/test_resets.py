@@ -61,7 +61,7 @@ class Starts(Device):
     def test_after_three_starts_that_hang_the_versions_alternate_and_none_is_refused(self):
         self.on('init-hangs')
         self.assertEqual([self.boot() for _ in range(3)] + [self.up()], [2, 2, 2, 1])
-        self.assertRegex(self.engset('status', 'app'), 'note: version 2 has never completed a start.*version 1 runs')
+        self.assertRegex(self.engset('status', 'app'), 'warning: version 2 has never completed a start.*version 1 runs')
         self.assertEqual([self.boot(), self.up()], [2, 1])
         self.assertEqual(self.file('record'), GOOD)
         self.off('init-hangs')
@@ -70,6 +70,15 @@ class Starts(Device):
         self.assertNotIn('start 2', self.file('attempts'))
         self.on('init-hangs')
         self.assertEqual({self.boot() for _ in range(5)}, {2})
+
+    def test_doctor_fails_until_the_operator_has_chosen_a_version(self):
+        for remedy in ('upgrade', 'app', 2), ('promote', 'app'):
+            self.put_file('record', 'engset-release 1\n' + GOOD)
+            self.put_file('attempts', 'engset-attempts 1\nstart 2 3\n')
+            self.assertEqual(self.up(), 1)
+            self.assertRegex(self.engset('doctor', 'app', status=1), r'version 2 has never\s+completed')
+            self.engset(*remedy)
+            self.engset('doctor', 'app')
 
     def test_two_versions_that_hang_lead_to_the_third(self):
         self.put_file('record', f'engset-release 1\n{GOOD}good 3\n')

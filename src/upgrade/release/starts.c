@@ -146,7 +146,8 @@ static void starts_report_skipped(void)
     esi_release_note_set(
         ESI_NOTE_START_SKIPPED,
         "version %s has never completed a start, and three attempts did not end, so version %s "
-        "runs. Starts alternate between the two until the record changes",
+        "runs. The next start tries the newer one again. Restart the node, upgrade it, or promote the "
+        "version that runs",
         run.skipped.all[0], start.version->name);
 }
 

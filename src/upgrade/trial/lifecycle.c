@@ -2,6 +2,7 @@
 #include "upgrade/trial/lifecycle.h"
 
 #include <string.h>
+#include "upgrade/release/notes.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
 #include "upgrade/trial/control.h"
@@ -114,6 +115,7 @@ void esi_trial_promote(void)
     esi_responses_end_period(was_on_trial ? ESI_RESPONSES_OF_PROMOTED : ESI_RESPONSES_OF_GOOD);
     esi_release_set_left(NULL);
     esi_trial_file_forget();
+    esi_release_note_clear(ESI_NOTE_START_SKIPPED);
 }
 
 void esi_trial_follow_record(void)
