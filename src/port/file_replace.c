@@ -229,6 +229,16 @@ static int open_beside(const char *path, char other[PATH_MAX], bool is_there)
     return -1;
 }
 
+bool esi_file_is_temporary_of(const char *name, const char *target)
+{
+    enum { DIGITS = 8 };
+    const size_t length = strlen(target);
+    if (strncmp(name, target, length) != 0 || name[length] != '.')
+        return false;
+    const char *digits = name + length + 1;
+    return strspn(digits, "0123456789abcdef") == DIGITS && strcmp(digits + DIGITS, ".tmp") == 0;
+}
+
 /* Syncs the directory, so that the new name is on the disk, too. Also returns 0 if this is impossible: in
  * some file systems, and in a directory that this user may not read. */
 static int sync_directory(char *path)

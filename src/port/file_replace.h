@@ -3,6 +3,7 @@
 #ifndef PORT_FILE_REPLACE_H
 #define PORT_FILE_REPLACE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Replaces the contents of the file at `path` in one step. Returns 0, or -1 and errno.
@@ -16,5 +17,8 @@ int esi_file_replace(const char *path, const char *data, size_t size, int *strea
  * 0: all is written, and synced if `fd` supports that. -1 and errno; EAGAIN: `fd` accepts no more at the
  * moment. */
 int esi_file_write_stream(int fd, const char *data, size_t size, size_t *done);
+
+/* Is `name` that of a new file which esi_file_replace() writes, and then renames to `target`? Neither has a directory. */
+bool esi_file_is_temporary_of(const char *name, const char *target);
 
 #endif

@@ -129,6 +129,14 @@ class Starts(Device):
         self.engset('upgrade', 'app', 3)
         self.assertEqual(self.log().count('attempts cannot be written'), 1)
 
+    def test_a_start_removes_its_temporary_files_and_no_others(self):
+        own = {f'{name}.97d86b31.tmp' for name in ('record', 'record.empty', 'starts', 'trial', 'attempts')}
+        others = {'record.tmp', 'record.97d86b3.tmp', 'record.97d86b31.tmp~', 'record-97d86b31.tmp', 'notes.97d86b31.tmp'}
+        for name in own | others:
+            self.put_file(name, '')
+        self.up()
+        self.assertEqual({path.name for path in (self.home / 'app').glob('*tmp*')}, others)
+
     def test_an_empty_record_is_set_aside_for_the_newest_version_that_has_started(self):
         for bytes_ in '', '\n', '\0' * 40:
             self.put_file('record', bytes_)
