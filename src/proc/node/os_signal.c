@@ -200,3 +200,33 @@ bool esi_os_signal_was_blocked(int number)
 {
     return sigismember(&blocked_at_start, number) == 1;
 }
+
+/* ---- a restart ---- */
+
+static bool os_signal_has_default_action(int number)
+{
+    struct sigaction now;
+    return sigaction(number, NULL, &now) == 0 && now.sa_handler == SIG_DFL;
+}
+
+void esi_os_signals_survived(sigset_t *out)
+{
+    sigemptyset(out);
+    for (int i = 0; i < NUMBERS; i++) {
+        if (!os_signal_has_default_action(numbers[i]) || esi_os_signal_was_blocked(numbers[i]))
+            sigaddset(out, numbers[i]);
+    }
+}
+
+void esi_os_signals_adopt_blocked(void)
+{
+    const struct sigaction ours = {.sa_handler = esi_os_signal_handler, .sa_flags = SA_RESTART};
+    sigset_t mask;
+    pthread_sigmask(SIG_SETMASK, NULL, &mask);
+    for (int i = 0; i < NUMBERS; i++) {
+        if (sigismember(&mask, numbers[i]) == 1 && os_signal_has_default_action(numbers[i]))
+            sigaction(numbers[i], &ours, NULL);
+        sigdelset(&mask, numbers[i]);
+    }
+    pthread_sigmask(SIG_SETMASK, &mask, NULL);
+}

@@ -3,6 +3,7 @@
 #ifndef PROC_NODE_OS_SIGNAL_H
 #define PROC_NODE_OS_SIGNAL_H
 
+#include <signal.h>
 #include <stdbool.h>
 
 /* The handler for SIGHUP, SIGUSR1 and SIGUSR2. */
@@ -20,5 +21,10 @@ void esi_os_signals_stop(void);
 
 /* Had the thread that started the node blocked that signal? Any process. */
 bool esi_os_signal_was_blocked(int number);
+
+/* A successor must not die of a signal that its predecessor survives. So it is started with the signals of the first
+ * function blocked. It calls the second one before main(), which gives them the handler and unblocks them. */
+void esi_os_signals_survived(sigset_t *out);
+void esi_os_signals_adopt_blocked(void);
 
 #endif

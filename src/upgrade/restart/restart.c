@@ -23,6 +23,7 @@
 #include "platform/proc_self.h"
 #include "platform/program.h"
 #include "port/reserve.h"
+#include "proc/node/os_signal.h"
 #include "proc/node/status.h"
 #include "proc/process/process.h"
 #include "proc/schedule/active_time.h"
@@ -168,8 +169,8 @@ static void launch_spawn(void *block)
     char variable[ESI_SUCCESSOR_VARIABLE_BYTES], program[sizeof "ES_PROGRAM=" + PATH_MAX], running[PATH_MAX];
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
-    sigset_t none;
-    sigemptyset(&none);
+    sigset_t blocked;
+    esi_os_signals_survived(&blocked);
     /* A fall-back takes the file that runs, if that still exists: the new file may be the cause. */
     esi_program_real_path(running);
     const char *path = !l->version && access(running, X_OK) == 0 ? running : start.program;
@@ -182,7 +183,7 @@ static void launch_spawn(void *block)
         return;
     l->environment[2] = esi_successor_describe_sockets(&actions);
     if (l->environment[2] && posix_spawnattr_init(&attributes) == 0) {
-        if (posix_spawnattr_setsigmask(&attributes, &none) == 0 &&
+        if (posix_spawnattr_setsigmask(&attributes, &blocked) == 0 &&
             posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0 &&
             esi_keeper_pass_on(&actions) &&
             esi_successor_describe(l->version, l->socket, l->node, &actions, variable))

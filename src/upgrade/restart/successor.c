@@ -24,6 +24,7 @@
 #include "listener/socket.h"
 #include "port/inherit.h"
 #include "port/store.h"
+#include "proc/node/os_signal.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(engset_successor, awaits, line, done);
@@ -333,6 +334,7 @@ __attribute__((constructor(150))) static void successor_read_variable(void)
     if (predecessor.socket >= 0) {
         successor_read_sockets();
         esi_join_defer();
+        esi_os_signals_adopt_blocked();
     }
     (void)unsetenv("ES_SUCCESSOR"); /* it fails only for an invalid name */
 }

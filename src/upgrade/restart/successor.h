@@ -11,6 +11,8 @@
  * The variable ES_SOCKETS has a line "FD NAME" for each stored socket (port/store.h). One that a listener has bound
  * is not among them: it goes by its tag, as if that listener had passed it.
  *
+ * The new one begins with SIGHUP and its like blocked: proc/node/os_signal.h.
+ *
  * The name of the application follows LOADED. FAILED and a text may come in place of LOADED and UP.
  * VERSION is * for the known good one.
  *
