@@ -2,7 +2,9 @@
 #include "fixtures/bugs.h"
 #include "release.h"
 #include "upgrade/release/attempts_io.h"
+#include "upgrade/trial/alarm.h"
 #include "upgrade/trial/kinds.h"
+#include "upgrade/trial/trial.h"
 
 /* ---- kinds ---- */
 
@@ -401,6 +403,68 @@ SIMULATED_RELEASE_STORY(timeouts_in_both_versions_withdraw_the_refusal, "")
     shop_switches()->is_slow_in = 1;
     calls_time_out(5);
     EXPECT(SOON(is_withdrawn()));
+}
+
+SIMULATED_RELEASE_STORY(an_upgrade_that_fails_in_its_switch_does_not_end_the_control, "")
+{
+    EXPECT(UPGRADE("2") == ES_OK);
+    for (int i = 0; i < 5; i++)
+        es_release_count_failure(named("2"), slow);
+    EXPECT(SOON(RUNS("1")));
+    EXPECT(ANSWERS(till, ES_TUPLE(add, 13), 13)); /* the conversion of that sum obeys the switch */
+    shop_switches()->conversion = FAILS;
+    EXPECT(UPGRADE("2", .again = true) != ES_OK);
+    EXPECT(!is_withdrawn());
+    for (int i = 0; i < 5; i++)
+        es_release_count_failure(named("1"), slow);
+    EXPECT(SOON(is_withdrawn()));
+}
+
+/* ---- what the hooks count ---- */
+
+/* Calls the hook as a supervisor of the current version does before it gives up. */
+static bool supervisor_must_wait(void)
+{
+    return esi_release_goes_back(esi_version_current->application);
+}
+
+BUGS_STORY(an_old_bug_does_not_excuse_a_child_that_cannot_restart)
+{
+    upgrade_and_meet_old_bug(1);
+    for (int i = 0; i < 3; i++)
+        esi_release_restart_failed(esi_version_current->application);
+    esi_version_current->scores.failing_supervisor = 0; /* the test is no supervisor that could retry it */
+    EXPECT(supervisor_must_wait());
+    EXPECT(SOON(status_has("refused: a supervisor would have given up")));
+    EXPECT(!is_withdrawn());
+}
+
+BUGS_STORY(a_supervisor_waits_for_a_fallback_after_a_failed_restart_but_not_if_that_is_impossible)
+{
+    EXPECT(UPGRADE("2") == ES_OK);
+    EXPECT(!supervisor_must_wait());
+    esi_release_restart_failed(esi_version_current->application);
+    esi_trial_step(ESI_TRIAL_EVENT_ALARM, ESI_TRIAL_RULE_HANG); /* it does not wake the handler */
+    EXPECT(supervisor_must_wait());
+    esi_trial_step(ESI_TRIAL_EVENT_FAIL, ESI_TRIAL_RULE_NONE);
+    EXPECT(!supervisor_must_wait());
+}
+
+BUGS_STORY(no_crash_counts_during_the_steps_of_a_change)
+{
+    EXPECT(UPGRADE("2") == ES_OK);
+    esi_trial_set_lenient(true);
+    CRASH(aborts_in_new, 10);
+    EXPECT(RUNS("2"));
+}
+
+SIMULATED_RELEASE_STORY(nor_does_a_timeout, "")
+{
+    EXPECT(UPGRADE("2") == ES_OK);
+    esi_trial_set_lenient(true);
+    shop_switches()->is_slow_in = 2;
+    calls_time_out(10);
+    EXPECT(esi_trial_state().phase == ESI_TRIAL_ON_TRIAL);
 }
 
 /* ---- killed trials ---- */

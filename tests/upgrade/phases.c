@@ -73,6 +73,7 @@ STORY(a_late_alarm_of_the_control_causes_no_fallback, "")
 
 STORY(a_supervisor_is_spared_only_during_a_canary, "")
 {
+    esi_trial_set_canary(true); /* in an earlier node */
     esi_trial_clear();
     EXPECT(!esi_trial_spare_supervisor());
     esi_trial_set_canary(true);
