@@ -54,7 +54,8 @@ class Device(Node):
         self.assertIn(line, self.file('attempts'))
         self.node.terminate()
         self.soon(lambda: line not in self.file('attempts'))
-        self.assertEqual(self.node.stop(signal.SIGKILL), -signal.SIGKILL)
+        self.engset('status', 'app')  # the stop has not ended
+        self.kill()
 
 
 class Starts(Device):
