@@ -15,6 +15,7 @@
 
 ES_APPLICATION(exchange, .version = EXCHANGE_VERSION, .supervisor = &exchange_root,
                .prep_stop = exchange_close, .stop = exchange_kill_rest, .drain = handover_is_drained,
+               .disposable_statics = "site.c:sentence passwords.c:sentence",
                .env = "#{port => 5060, address => <<\"127.0.0.1\">>, folder => <<>>, sha256 => true, "
                       "uas_port => 0, log => <<>>, "
                       "quiet => false, node => <<>>, nodes => <<>>, forward => #{}}");

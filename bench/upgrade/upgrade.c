@@ -47,14 +47,15 @@ static double median(double values[static TURNS])
 static void hands_on(es_term to)
 {
     must(DO(
-        UPGRADE, .version = "2",
+        UPGRADE, .version = "2", .accepted_losses = "top/handed_on",
         .proxy = {.service = "handed_on", .step_ms = 1, .step_calls = 1, .at_random = true, .idle_ms = 1}));
     es_send(to, done);
 }
 
 static void stays_in_a_step(es_term to)
 {
-    (void)!DO(UPGRADE, .version = "3", .proxy = {.service = "service", .step_ms = ES_INFINITY});
+    (void)!DO(UPGRADE, .version = "3", .accepted_losses = "top/service",
+              .proxy = {.service = "service", .step_ms = ES_INFINITY});
     es_send(to, done);
 }
 

@@ -37,6 +37,7 @@ struct esi_routes {
     struct esi_route *all;
     size_t count;
     es_term extra;
+    bool is_down; /* they lead to an older version */
 };
 
 /* Finds the route from an event handler, or from the behaviour whose function `main` is. NULL: none. Any

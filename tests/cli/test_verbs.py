@@ -108,7 +108,7 @@ class Node(InFolder):
     def test_each_verb_has_its_own_options(self) -> None:
         change = ' all dry-run restart-children verbose json extra timeout skip-busy unchecked'
         for verb, own in (('status', ' all json'), ('load', ''), ('promote', ' all unchecked'), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
-                          ('upgrade', change.replace('verbose', 'strict lossless accept-loss verbose') + ' again restart reload-config canary proxy steps step-seconds step-calls'
+                          ('upgrade', change.replace('verbose', 'accept-loss verbose') + ' again restart reload-config canary proxy steps step-seconds step-calls'
                            ' max-error-percent key random idle-seconds sticky-cookie sticky-header'),
                           ('run', ' peer peers-dns no-cluster keep-pid notify version operator trial-seconds trial-reductions insecure-files auto-purge hibernate-seconds set set-env set-secret config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help', '--all')[0], re.M)

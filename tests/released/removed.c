@@ -63,5 +63,5 @@ ES_MAIN(args, .schedulers = 1, OF_NODE)
     es_halt(1);
 }
 #else
-ES_APPLICATION(app, .version = VERSION, .supervisor = &root, .lossless_upgrades = true);
+ES_APPLICATION(app, .version = VERSION, .supervisor = &root);
 #endif

@@ -209,8 +209,8 @@ RELEASE_STORY(a_supervisor_takes_the_new_children_and_intensity_and_keeps_those_
 
 static void upgrades(es_term boss)
 {
-    es_send(boss, ES_TUPLE(told, (int)es_release_do(
-                                     &(es_release_command){.verb = ES_RELEASE_UPGRADE, .version = "2"})));
+    const es_release_command command = {ES_RELEASE_UPGRADE, .version = "2", .accepted_losses = usual_losses};
+    es_send(boss, ES_TUPLE(told, (int)es_release_do(&command)));
 }
 
 SIMULATED_RELEASE_STORY(a_second_upgrade_is_refused_while_one_runs, "REL-15")

@@ -23,7 +23,7 @@ static void picture_expect_losses(const struct picture *before)
 static void change_expect(es_release_command command)
 {
     const struct picture before = picture_take();
-    if (!EXPECT_INT(give(command), ES_OK))
+    if (!EXPECT_INT(give_accepting(command), ES_OK))
         fputs(command_output, stderr);
     picture_expect_losses(&before);
     EXPECT(!forest()->has_run_twice);
@@ -32,7 +32,7 @@ static void change_expect(es_release_command command)
 static void upgrade_expect(bool restarts)
 {
     change_expect((es_release_command){ES_RELEASE_UPGRADE, .version = "2", .again = true,
-                                       .restart_children = restarts, .strict = restarts});
+                                       .restart_children = restarts});
     const struct picture upgraded = picture_take(), fresh = picture_of_fresh_start();
     picture_expect(&upgraded, &fresh, restarts ? NULL : command_output, false);
 }
@@ -66,7 +66,9 @@ static void faults_leave_one_whole_version(void)
 {
     enum { SETTLE_MS = 300 };
     struct picture fresh[2] = {picture_take()};
-    EXPECT_INT(UPGRADE("2"), ES_OK);
+    es_release_command upgrade = {ES_RELEASE_UPGRADE, .version = "2", .again = true};
+    EXPECT_INT(give_accepting(upgrade), ES_OK);
+    upgrade.restart_children = true;
     fresh[1] = picture_of_fresh_start();
     const es_pid top = es_whereis(root);
     bool has_failed = true;
@@ -76,7 +78,7 @@ static void faults_leave_one_whole_version(void)
         forest()->fault = pick(3) ? FOREST_CRASH : FOREST_KILL_HANDLER;
         forest()->handler.id = esi_release_handler;
         forest()->fault_countdown = point;
-        const es_err error = UPGRADE("2", .again = true, .restart_children = true, .strict = pick(2));
+        const es_err error = give_accepting(upgrade);
         has_failed = atomic_exchange(&forest()->fault_countdown, 0) <= 0;
         if (forest()->fault == FOREST_CRASH)
             EXPECT_INT(RUNS("2"), error == ES_OK);

@@ -30,7 +30,8 @@ the_end_of_the_service_reaches_link_and_monitor(N) ->
 %% Returns the proxy, and three clients that have found it during the upgrade. The old version gets no call, so no
 %% comparison of times can refuse the new one.
 upgrade(N, To) ->
-    Tag = give(N, #{verb => upgrade, version => integer_to_binary(To), service => <<"till">>, steps => <<100>>,
+    Tag = give(N, #{verb => upgrade, version => integer_to_binary(To), service => <<"till">>,
+                    accepted_losses => <<"root_supervisor/early root_supervisor/late root_supervisor/till">>, steps => <<100>>,
                     step_ms => 1, step_calls => 3}),
     receive {Tag, {line, <<"proxy: 100 %", _/binary>>}} -> ok end,
     Proxy = rpc:call(N, erlang, whereis, [till]),

@@ -11,12 +11,14 @@
 #include "quiet.h"
 #include "fixtures/shop.h"
 #include "story.h"
+#include "upgrade/convert/find_losses.h"
 #include "upgrade/load/sha256.h"
 #include "remove_all.h"
 #include "procfs.h"
 
 static char folder[64];
 static es_release_options release;
+static const char *usual_losses;   /* that each upgrade accepts */
 static char command_output[16384]; /* by the last command, with its error */
 
 static inline const char *path_in(const char *version, const char *name)
@@ -72,6 +74,8 @@ static inline void folder_make_empty(void)
 {
     snprintf(folder, sizeof folder, "/tmp/engset-release-XXXXXX");
     umask(022);
+    esi_losses_assume_comparable = true;
+    usual_losses = NULL;
     assert_non_null(mkdtemp(folder));
     release =
         (es_release_options){.folder = folder, .version = "1", .trial_ms = ES_INFINITY, .auto_purge = true};
@@ -84,6 +88,7 @@ static inline void folder_make(void)
     put("2", "shop.so", "shop_2.so");
     put("3", "shop.so", "shop_3.so");
     memset(shop_switches(), 0, sizeof(struct shop_switches));
+    usual_losses = "root_supervisor/early root_supervisor/late root_supervisor/till shop";
 }
 
 static inline bool opens(void)
@@ -103,10 +108,28 @@ static inline es_err give(es_release_command command)
 {
     command_output[0] = '\0';
     command.say = note_line;
+    if (!command.accepted_losses && !command.restart)
+        command.accepted_losses = usual_losses;
     const es_err error = es_release_do(&command);
     note_line(error == ES_OK ? "" : es_last_detail(), NULL);
     return error;
 }
+
+/* After a rejection for losses, repeats the command once with the names that the rejection has printed. */
+static inline es_err give_accepting(es_release_command command)
+{
+    static const char option[] = "add: --accept-loss ";
+    char names[1024] = "";
+    const es_err error = give(command);
+    for (const char *at = command_output; error == ES_EINVAL && (at = strstr(at, option));) {
+        const size_t length = strlen(names);
+        at += strlen(option);
+        snprintf(names + length, sizeof names - length, "%.*s ", (int)strcspn(at, "\n"), at);
+    }
+    command.accepted_losses = names;
+    return *names ? give(command) : error;
+}
+
 #define DO(verb_, ...)                give((es_release_command){.verb = ES_RELEASE_##verb_, __VA_ARGS__})
 #define UPGRADE(...)                  DO(UPGRADE, .version = __VA_ARGS__)
 #define PRINTS(text)                  (strstr(command_output, (text)) != NULL)

@@ -56,9 +56,8 @@ ONE_STORY(each_value_of_a_command_arrives_under_its_documented_key)
 ONE_STORY(the_options_for_losses_and_error_rates_arrive_and_are_checked)
 {
     char names[2 * 65 + 1] = "";
-    EXPECT(TRAVELS(.lossless = true, .brief = true, .accepted_losses = "a.b c",
-                   .proxy.max_error_percent = 0.5F) == ES_OK);
-    EXPECT(arrived->lossless && arrived->brief && arrived->proxy.max_error_percent == 0.5F);
+    EXPECT(TRAVELS(.brief = true, .accepted_losses = "a.b c", .proxy.max_error_percent = 0.5F) == ES_OK);
+    EXPECT(arrived->brief && arrived->proxy.max_error_percent == 0.5F);
     EXPECT(es_match(es_lend(request.accepted_losses), "a.b c"));
     EXPECT(TRAVELS(.proxy.max_error_percent = 100) == ES_EINVAL);
     EXPECT(reads("#{verb => {checked, upgrade}, max_error_percent => -1.0}") == ES_EINVAL);

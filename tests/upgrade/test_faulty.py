@@ -8,7 +8,7 @@ import time
 from release_node import Node, main
 
 SHORT_TRIAL = ('--trial-seconds', '0.1', '--trial-reductions', '1')
-PROXY = ('--proxy', 'a', '--key', '2', '--steps', '100', '--step-seconds', '0.01')
+PROXY = ('--proxy', 'a', '--accept-loss', 'root/a', '--key', '2', '--steps', '100', '--step-seconds', '0.01')
 
 
 class Faulty(Node):

@@ -93,7 +93,7 @@ class Guarded(Node):
         self.plain(1)
         self.guarded(2)
         self.start()
-        command = [ENGSET, 'upgrade', 'app', '2', '--proxy', 'a', '--steps', '100', '--step-seconds', '0.01', '--step-calls', '1',
+        command = [ENGSET, 'upgrade', 'app', '2', '--proxy', 'a', '--accept-loss', 'top/a', '--steps', '100', '--step-seconds', '0.01', '--step-calls', '1',
                    '--idle-seconds', '0.01']
         with Child(*command, env=self.env, stdout=subprocess.DEVNULL) as upgrade:
             self.soon(lambda: self.ask('a', 'count') and upgrade.poll() is not None)

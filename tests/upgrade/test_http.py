@@ -307,7 +307,7 @@ class Requests(Case):
         self.version(2, 'POOL_SIZE=8')
         self.serve()
         open_ones = [self.begin('/transaction')]
-        self.assertIn('.size 2 -> 8', self.do('upgrade', 2, '--strict'))
+        self.assertIn('.size 2 -> 8', self.do('upgrade', 2))
         open_ones += [self.begin('/transaction') for _ in range(3)]  # SQLite has half of the connections for writers
         self.assertEqual(self.get('/query'), 200)
         self.do('rollback')

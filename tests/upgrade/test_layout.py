@@ -76,9 +76,9 @@ class Layouts(Account):
     def test_without_debug_information_a_state_is_listed_as_not_checked(self):
         self.begin()
         self.version('2', '-s')
-        self.assertIn('not checked: the state of account_server: it has no debug information in version 2', self.upgrades('2', AS_PUT))
+        self.assertIn('not checked: the state of account_server: it has no debug information in version 2', self.upgrades('2', AS_PUT, '--unchecked'))
         self.version('3')
-        self.assertIn('no debug information in version 2', self.upgrades('3', AS_PUT))
+        self.assertIn('no debug information in version 2', self.upgrades('3', AS_PUT, '--unchecked'))
 
     def test_a_checker_that_fails_refuses_the_upgrade_and_one_that_is_missing_is_named(self):
         (self.home / 'lib/engset').mkdir(parents=True)
@@ -87,7 +87,8 @@ class Layouts(Account):
         self.env['LD_LIBRARY_PATH'] = str(self.home / 'lib')
         self.begin()
         self.version('2')
-        self.assertIn('not checked: the members of the states: engset-types is missing', self.upgrades('2', AS_PUT, '--dry-run'))
+        self.refuses('2', 'cannot be compared: engset-types is missing')
+        self.assertIn('not checked: the members of the states: engset-types is missing', self.upgrades('2', AS_PUT, '--dry-run', '--unchecked'))
         (self.home / 'lib/engset/engset-types').symlink_to(shutil.which('false'))
         self.refuses('2', 'engset-types has ended with status 1')
         self.assertIn('not checked: the types of 1 and 2 cannot be compared', self.upgrades('2', AS_PUT, '--unchecked'))
@@ -173,7 +174,7 @@ class Fields(Account):
         self.assertEqual(self.ask('outer', 'count'), '{1,2}')
         self.version('2', '-DNUMBERS=int64_t fees, limit; int flag : 3, balance : 9', '-DSHOWN=self->fees + self->flag + 7', '-DFIELDS_FROM="1"',
                      '-DWIDER')
-        self.assertIn('gone is dropped', self.upgrades('2', 'Ada 120 of 5000 blocked 7'))
+        self.assertIn('gone is dropped', self.upgrades('2', 'Ada 120 of 5000 blocked 7', '--accept-loss', 'account_server.gone'))
         self.assertEqual(self.ask('outer', 'count'), '{2,4}')
         self.rolls_back()
         self.assertEqual(self.ask('outer', 'count'), '{3,6}')
@@ -189,7 +190,7 @@ class Fields(Account):
         self.begin()
         self.assertEqual(self.ask('outer', 'count'), '{1,2}')
         self.version('2', '-DWIDER', '-g0')
-        self.upgrades('2', AS_PUT)
+        self.upgrades('2', AS_PUT, '--unchecked')
         self.assertEqual(self.ask('outer', 'count'), '{2,4}')
         self.rolls_back()
         self.assertEqual(self.ask('outer', 'count'), '{3,6}')
@@ -277,10 +278,11 @@ class Notes(Account):
         self.ask('account', 'leave')
         self.version('2')
         for options in (('--dry-run',), ()):
-            notes = re.findall(r'^  ((?:warning|not checked|stays old|begins anew): .*)', self.upgrades('2', AS_PUT, *options), re.M)
+            notes = re.findall(r'^  ((?:warning|not checked|stays old|begins anew): .*)',
+                               self.upgrades('2', AS_PUT, '--accept-loss', 'account.c', *options), re.M)
             expected = ('not checked: the state of account_server: context is a void', 'not checked: .*incomplete type hidden',
                         'stays old: the state of account_server: hook is a function pointer', 'not checked: the persistent memory untyped',
-                        'static variables: requests$', r'stays old: waiter <.*> "night shift" \(waits\), like 1 more, still runs version 1')
+                        'static variable account.c:requests has changed', r'stays old: waiter <.*> "night shift" \(waits\), like 1 more, still runs version 1')
             self.assertEqual(len(notes), len(expected), notes)
             for note, pattern in zip(notes, expected):
                 self.assertRegex(note, pattern)
@@ -297,7 +299,7 @@ class Notes(Account):
     def test_a_server_with_a_new_c_name_is_named(self):
         self.begin()
         self.version('2', '-DSERVER=ledger_server')
-        self.assertRegex(self.upgrades('2', AS_PUT), 'stays old: account <.*version 2 has no behaviour with the C name account_server')
+        self.assertRegex(self.upgrades('2', AS_PUT, '--accept-loss', 'root/account'), 'stays old: account <.*version 2 has no behaviour with the C name account_server')
 
 
 if __name__ == '__main__':

@@ -14,13 +14,12 @@ class Omissions(Node):
         self.version(2, root='NULL')
         self.version(3, worker='NULL')
         self.start()
-        self.assertIn(NOTHING, self.engset('upgrade', 'app', '2', '--strict', status=1))
-        self.assertIn(NOTHING, self.engset('upgrade', 'app', '2', '--dry-run'))
+        for options in [], ['--dry-run']:
+            self.assertIn(NOTHING, self.engset('upgrade', 'app', '2', *options, status=1))
         self.assertIn('pool workers needs .worker', self.engset('upgrade', 'app', '3', status=1))
         self.engset('upgrade', 'app', '2', '--restart', status=1)
         self.soon(lambda: NOTHING in self.log())
         self.assertIn('runs already', self.engset('upgrade', 'app', '1', status=1))
-        self.assertRegex(self.engset('upgrade', 'app', '2', '--again'), f'warning: .*{NOTHING}')
 
 
 if __name__ == '__main__':

@@ -52,10 +52,11 @@ class Plan(Node):
         for number, child in enumerate([ONE, TWO, TWO], 1):
             self.version(number, child)
         self.start()
-        self.assertIn('! root/a: needs a restart: .args changes', self.engset('upgrade', 'app', 2))
+        self.assertIn('! root/a: needs a restart: .args changes', self.engset('upgrade', 'app', 2, '--accept-loss', 'root/a'))
         self.engset('promote', 'app')
         self.engset('purge', 'app', 1)
-        self.assertIn(('pending_restart', 'root/a', 'args'), self.plan(3))
+        self.plan(3, status=1)
+        self.assertIn(('pending_restart', 'root/a', 'args'), self.plan(3, '--accept-loss', 'root/a'))
         self.assertIn(('note', 'echo', 'init'), self.plan(2, '--dry-run'))
         self.assertEqual(self.call('a'), '{one,1,3,<<>>}')
         self.assertIn('pending restart: root/a still has the .args of version 1', self.status())
@@ -64,14 +65,15 @@ class Plan(Node):
         self.soon(lambda: self.call('a').startswith('{two'))
         self.assertNotIn('pending', self.status())
 
-    def test_a_strict_upgrade_is_rejected_but_never_a_rollback(self):
-        self.version(1, ONE, application='.strict_upgrades = true')
+    def test_an_upgrade_that_needs_a_restart_is_rejected_but_never_a_rollback(self):
+        self.version(1, ONE)
         self.version(2, TWO)
-        self.version(3, TWO, application='.strict_upgrades = true, .setup = read_key, .env = "#{key => k}"')
+        self.version(3, TWO, application='.setup = read_key, .env = "#{key => k}"')
         self.start()
-        for arguments in [2, '--strict'], [3], [3, '--dry-run']:
+        for arguments in [2], [3], [3, '--dry-run']:
             self.assertIn(('pending_restart', 'root/a', 'args'), self.plan(*arguments, status=1))
-            self.assertIn('--restart-children', self.output['error'])
+            self.assertEqual([e['detail'].partition('add: ')[2] for e in self.output['plan'] if e['field'] == 'remedy'],
+                             ['--restart-children', '--accept-loss root/a'])
         self.assertNotIn('setup of', self.log())
         self.assertIn(('restart', 'root/a', 'args'), self.plan(3, '--restart-children'))
         self.assertEqual([e['detail'] for e in self.output['plan'] if e['subject'] == 'echo'], ['state dropped'])
@@ -91,7 +93,7 @@ class Plan(Node):
         self.assertEqual(self.call('a'), '{one,2,2,<<"second">>}')
         self.plan(verb='rollback')
         self.assertEqual(self.call('a', 'handlers'), '3')
-        self.soon(lambda: re.findall(r'setup of (\d)', self.log()) == ['1', '3', '2', '1'])
+        self.soon(lambda: re.findall(r'setup of (\d)', self.log()) == ['1', '3', '1', '2', '1'])
         self.engset('purge', 'app')
         self.assertEqual(self.call('a'), '{one,3,3,<<"first">>}')
 
@@ -103,7 +105,7 @@ class Plan(Node):
         self.assertNotIn('pending_restart', [action for action, *_ in self.plan(2, '--dry-run')])
         self.call('a', 'grow')
         self.call('a', 'user')
-        self.assertEqual([entry[1:] for entry in self.plan(2) if entry[0] == 'pending_restart'],
+        self.assertEqual([entry[1:] for entry in self.plan(2, '--accept-loss', 'root/a,root/b') if entry[0] == 'pending_restart'],
                          [('root/a', 'memory_limit_bytes'), ('root/b', 'name')])
         self.assertEqual(self.call('b'), '{[],1,2,<<>>}')
         self.call('c', 'hang')
@@ -118,7 +120,7 @@ class Plan(Node):
             self.soon(lambda: self.log().count('the server stalls') == 1 + (name == 'at_limit'))
             for _ in range(4):
                 self.assertEqual(self.call('sender', f'{{tell, {name}}}'), 'true')
-        plan = self.plan(2, '--dry-run', '--skip-busy', '--timeout', '0.5')
+        plan = self.plan(2, '--dry-run', '--skip-busy', '--timeout', '0.5', status=1)
         self.assertEqual([entry[1:] for entry in plan if entry[0] == 'pending_restart'], [('root/full', 'message_limit')])
 
     def test_a_restart_follows_the_strategy_of_the_supervisor_in_each_upgrade(self):
@@ -170,7 +172,7 @@ class Plan(Node):
         self.version(2, ONE, 'CHILD(c, .args = "flaky")')
         self.start()
         (self.home / 'outage').touch()
-        self.assertEqual([entry for entry in self.plan(2, status=1) if entry[0] == 'not_undone'], [('not_undone', 'root/b', '')])
+        self.assertEqual([entry for entry in self.plan(2, '--accept-loss', 'root/b', status=1) if entry[0] == 'not_undone'], [('not_undone', 'root/b', '')])
         self.assertRegex(self.output['error'], 'version 1 stays: root/c: it cannot start: .*flaky')
         self.assertEqual([self.call('a'), self.call('b')], ['{one,1,3,<<>>}', '{[],1,1,<<>>}'])
 
@@ -192,8 +194,7 @@ class Plan(Node):
         self.version(2, ONE, 'CHILD(c, .args = "flaky", .backoff = {.first_ms = 10, .max_ms = 10})')
         self.start()
         (self.home / 'broken_2').touch()
-        self.plan(2, '--strict', status=1)
-        self.assertIn(('warning', 'root/c', ''), self.plan(2))
+        self.assertIn(('warning', 'root/c', ''), self.plan(2, '--accept-loss', 'root/b'))
         (self.home / 'broken_2').rename(self.home / 'broken_1')
         self.soon(lambda: self.call('c').startswith('{flaky'))
         self.assertIn(('not_undone', 'root/b', ''), self.plan(verb='rollback'))
@@ -243,7 +244,7 @@ class Plan(Node):
         self.version(2, '{.id = "a", ES_START(echo, .name = "b")}', '{.id = "other", ES_START(echo, .name = "moved")}',
                      'CHILD(c, .args = "{ask, b, get}")', 'CHILD(j, .args = "job", .restart = ES_TEMPORARY)', door % 'c', above=above)
         self.start()
-        command = self.background(self.ENGSET, 'upgrade', 'app', 2, *'--proxy door --steps 100 --step-seconds 0.01 --step-calls 2'.split())
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, *'--accept-loss root/moved,root/removed,root/door --proxy door --steps 100 --step-seconds 0.01 --step-calls 2'.split())
         self.soon(lambda: 'proxy: 100 %' in self.log())
         self.engset('kill', 'app', 'c')
         self.soon(lambda: self.call('c').startswith('{{ask'))
@@ -264,7 +265,7 @@ class Plan(Node):
         self.start()
         self.call('b', 'table')
         self.assertIn('it owns the table table', self.engset('upgrade', 'app', 2, '--proxy', 'b', '--dry-run', status=1))
-        command = self.background(self.ENGSET, 'upgrade', 'app', 2, *'--proxy a --steps 100 --step-seconds 0.01 --step-calls 1'.split())
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, *'--proxy a --accept-loss root/a --steps 100 --step-seconds 0.01 --step-calls 1'.split())
         self.soon(lambda: self.call('a') and command.poll() is not None)
         self.assertRegex(self.call('b', '{keys, a}'), '^{2,')
 
@@ -284,7 +285,7 @@ class Plan(Node):
         self.assertEqual([self.exchange(client), self.exchange(self.connect('127.0.0.2', taken.getsockname()[1]))], [b'3\n'] * 2)
         self.assertRaises(ConnectionRefusedError, self.connect, port=old)
         self.assertNotIn('pending', self.status())
-        self.assertIn(('pending_restart', 'root/door', 'address'), self.plan(2))
+        self.assertIn(('pending_restart', 'root/door', 'address'), self.plan(2, status=1))
 
     def test_new_connections_need_the_certificate_that_the_new_version_requires(self):
         for number, more in (1, ''), (2, '.verify = ES_TLS_VERIFY_PEER, .ca_file = "s.pem"'):
@@ -360,7 +361,7 @@ class Plan(Node):
         self.start()
         self.assertLessEqual({('pending_restart', 'root/crew', 'args'), ('pending_restart', 'root/single', 'args'),
                               ('pending_restart', 'root/db', 'address'), ('update_new', 'root/things', 'idle_ms'), ('warning', 'app', 'start'),
-                              ('warning', 'greetings_total', 'metric'), ('warning', 'audit', 'contract')}, set(self.plan(2)))
+                              ('warning', 'greetings_total', 'metric'), ('warning', 'audit', 'contract')}, set(self.plan(2, '--accept-loss', 'root/crew,root/single,root/db')))
         self.assertNotIn('secret', str(self.output))
         self.plan(verb='rollback')
         self.assertNotIn('pending', self.status())

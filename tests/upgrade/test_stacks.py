@@ -10,15 +10,15 @@ class Stacks(Node):
     def version(self, version, child=0, pool=0, default=0):
         self.build(version, 'stacks.c', f'-DCHILD={child}', f'-DPOOL={pool}', f'-DDEFAULT={default}')
 
-    def upgrade(self):
-        self.engset('upgrade', 'app', '2')
+    def upgrade(self, *options):
+        self.engset('upgrade', 'app', '2', *options)
         self.engset('promote', 'app')
 
     def test_a_child_and_a_worker_get_the_new_size_when_they_start_again(self):
         self.version(1, child=MIB // 4, pool=MIB // 4)
         self.version(2, child=MIB, pool=MIB)
         self.start()
-        self.upgrade()
+        self.upgrade('--accept-loss', 'root/child,root/workers')
         self.assertIn('failed', self.ask('child', str(DEEP)))
         self.soon(lambda: self.ask('child', '0') == 'ok')
         self.assertEqual(self.ask('child', str(DEEP)), 'ok')

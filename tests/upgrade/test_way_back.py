@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_way_back.py BUILD [CLASS] - losses, .setup, migrations and operators' actions, as an operator sees them."""
+"""test_way_back.py BUILD [CLASS] - .setup, migrations and operators' actions, as an operator sees them."""
 import json
 import os
 import re
@@ -9,7 +9,6 @@ import signal
 from release_node import BUILD, FIXTURES, PATIENCE_S, Node, flags_of, main
 import postgres
 
-LOSSLESS = '.lossless_upgrades = true'
 TILL = '''typedef struct {{ {fields} }} till_state;
     static es_answer till_call(till_state *self, es_term request, es_from from) {{ {code} }}
     ES_SERVER(till, till_state, .call = till_call);'''
@@ -21,7 +20,7 @@ def till(fields='int64_t total;', code='return es_reply(VERSION);'):
 
 
 class Case(Node):
-    def version(self, number, code=till(), children=CHILD, application='', package=None):
+    def version(self, number, code=till(), children=CHILD, application='', package=None, flags=(), compiler='cc'):
         if package and not (BUILD / f'meson-uninstalled/{package}-uninstalled.pc').exists():
             self.skipTest(f'{package} is not built')
         source = self.home / f'{number}.{len(list(self.home.glob("*.c")))}.c'
@@ -31,9 +30,9 @@ class Case(Node):
             {code}
             ES_SUPERVISOR(root, .intensity = 100, ES_CHILDREN({children}));
             ES_APPLICATION(app, .version = VERSION, .supervisor = &root, {application});''')
-        flags = flags_of(package) if package else []
+        flags = flags_of(package) if package else flags
         shutil.rmtree(self.home / f'app/{number}', ignore_errors=True)
-        self.build(number, str(source), *flags, *(f'-Wl,-rpath,{flag[2:]}' for flag in flags if flag.startswith('-L')))
+        self.build(number, str(source), *flags, *(f'-Wl,-rpath,{flag[2:]}' for flag in flags if flag.startswith('-L')), compiler=compiler)
 
     def do(self, verb, *arguments, status=0):
         return self.engset(verb, 'app', *arguments, status=status)
@@ -55,86 +54,6 @@ class Case(Node):
         self.soon(lambda: self.call() and self.current() not in (0, bad))
 
 
-class Losses(Case):
-    RENAMED = till('int64_t sum, calls;') + 'ES_CONVERT_FIELDS(till, "1");'
-    CLOCK = '''static void clock_main(void) { es_term from; for (;;) es_receive { es_case_call(from, ES_ANY) es_reply_to(from, VERSION); } }
-        static es_err clock_start(es_term args, es_started *out)
-        { out->pid = es_spawn_opt(ES_WITH(.name = "clock", .link = true), clock_main); return ES_OK; }'''
-
-    def test_the_plan_has_changes_and_a_summary_and_verbose_adds_the_rest(self):
-        self.version(1)
-        self.version(2, till('int64_t total, calls;') + 'ES_CONVERT_FIELDS(till, "1");')
-        self.start()
-        self.assertRegex(self.do('upgrade', 2, '--dry-run'), r'^  till +1 process +state converted\nplan: drops no state; 1 to convert\ndry run: ')
-        self.assertRegex(self.do('upgrade', 2, '--dry-run', '--verbose'), r'root +1 process +new specification')
-
-    def test_a_dropped_field_must_be_accepted_but_never_on_the_way_back(self):
-        self.version(1, application=LOSSLESS)
-        self.version(2, self.RENAMED, application=LOSSLESS)
-        self.version(3, self.RENAMED, application='.strict_upgrades = true')
-        self.start()
-        self.assertRegex(self.do('upgrade', 2, status=1), r'(?s)plan: drops till\.total;.*would drop till\.total: .*--accept-loss')
-        self.assertIn('would drop', self.do('upgrade', 2, '--accept-loss', 'till.totals', status=1))
-        self.assertIn('would drop', self.do('upgrade', 3, '--lossless', '--dry-run', status=1))
-        self.assertIn('plan: drops till.total;', self.do('upgrade', 3, '--strict', '--dry-run'))
-        self.assertIn('no effect for other:', self.do('upgrade', 2, '--accept-loss', 'other', '--accept-loss', 'till.total'))
-        self.assertIn('plan: drops till.calls, till.sum;', self.do('rollback'))
-
-    def test_a_return_to_the_previous_version_is_a_way_back_even_if_that_was_on_trial(self):
-        self.version(1)
-        self.version(2, application=LOSSLESS)
-        self.version(3, self.RENAMED.replace('"1"', '"2"'), application=LOSSLESS)
-        self.start()
-        self.do('upgrade', 2)
-        self.do('upgrade', 3, '--accept-loss', 'till.total')
-        self.assertIn('plan: drops till.calls, till.sum;', self.do('upgrade', 2))
-        self.assertIn('would drop till.total', self.do('upgrade', 3, status=1))
-
-    def test_a_plain_child_is_rejected_accepted_or_restarted(self):
-        children = CHILD + ', {.id = "clock", .start = clock_start}'
-        self.version(1, till() + self.CLOCK, children)
-        self.version(2, till(code='es_exit(1);') + self.CLOCK, children, LOSSLESS)
-        self.version(3, till() + self.CLOCK, children)
-        self.start()
-        self.assertIn('leaves old code in root/clock', self.do('upgrade', 3, '--strict', '--restart-children', '--dry-run'))
-        self.assertIn('would leave old code in root/clock', self.do('upgrade', 2, status=1))
-        self.do('upgrade', 2, '--accept-loss', 'root/clock', '--dry-run')
-        self.assertNotIn('stays old', self.do('upgrade', 2, '--restart-children', '--dry-run'))
-        self.assertIn('plan: drops the state of 1 child; 1 to restart', self.do('upgrade', 2, '--restart-children'))
-        self.assertEqual(self.call('clock'), '<<"2">>')
-        self.fall_back()
-        self.assertEqual(self.call('clock'), '<<"1">>')
-
-    def test_each_warning_has_a_subject_and_old_static_variables_resume(self):
-        counted = 'static int hits; static void helper(void) { es_sleep(ES_INFINITY); }'
-        self.version(1, counted + till(code='es_spawn(helper); return es_reply(++hits);'))
-        self.version(2, counted + till('int64_t sum, calls;', 'return es_reply(++hits);') + 'ES_CONVERT_FIELDS(till, "1");')
-        self.start()
-        self.call()
-        plan = json.loads(self.do('upgrade', 2, '--json'))['plan']
-        entries = {entry['detail'].partition(':')[0]: (entry['action'], entry['subject'], entry['field']) for entry in plan}
-        self.assertEqual(entries['warning'], ('warning', 'till', 'total'))
-        self.assertEqual(entries['begins anew'], ('note', 'app', 'static'))
-        self.assertRegex(' '.join(entries['stays old']), '^note .*helper.* code$')
-        self.assertRegex(self.do('rollback'), 'resumes: the static variables of version 1 .*hits')
-        self.assertEqual(self.call(), '2')
-
-    def test_a_conversion_uses_no_earlier_build_that_a_dry_run_has_loaded(self):
-        def scaled(older, factor):
-            return till(code='return es_reply(++self->total);') + f'''
-                static es_err up(till_state *to, const till_state *from, es_term extra) {{ to->total = from->total * {factor}; return ES_OK; }}
-                ES_CONVERT(till, "{older}", till_state, up); ES_CONVERT_BACK(till, "{older}", till_state, up);'''
-        self.version(1, till(code='return es_reply(++self->total);'))
-        self.version(2, scaled(1, 7))
-        self.version(3, scaled(2, 10))
-        self.start()
-        self.assertEqual(self.call(), '1')
-        self.do('upgrade', 2, '--dry-run')
-        self.version(2, scaled(1, 100))
-        self.do('upgrade', 3)
-        self.assertEqual(self.call(), '1001')
-
-
 class Setup(Case):
     HOOK = '''static int own(void) { return VERSION[0] - '0'; }
         static int (**hook(void))(void) { return (void *)es_persistent_typed(hook, uintptr_t); }
@@ -151,20 +70,17 @@ class Setup(Case):
         entries = self.soon(lambda: [entry for entry in json.loads(self.do('status', '--json'))['status'] if entry['kind'] in ('version', 'retired')])
         return {entry['version']: entry['may_have_hooks'] for entry in entries}
 
-    def test_the_current_setup_may_run_again_after_a_rejection_and_the_purge_warns(self):
-        for repeats in 'true', 'false':
-            self.doCleanups()
-            self.setUp()
-            for number in 1, 2:
-                self.version(number, self.HOOK, application=f'.setup = setup, .repeats_setup = {repeats}')
-            self.start()
-            self.assertNotIn('warning', self.do('upgrade', 2, status=1))
-            self.assertEqual(self.call(), '1' if repeats == 'true' else '2')
-            self.assertIn('warning: the .setup of version 2', self.do('purge'))
+    def test_the_current_setup_runs_again_after_a_rejection_and_the_purge_warns(self):
+        for number in 1, 2:
+            self.version(number, self.HOOK, application='.setup = setup')
+        self.start()
+        self.assertNotIn('warning', self.do('upgrade', 2, status=1))
+        self.assertEqual(self.call(), '1')
+        self.assertIn('warning: the .setup of version 2', self.do('purge'))
 
     def test_a_version_that_was_rolled_back_may_have_left_hooks_also_after_a_later_upgrade(self):
         for number in 1, 2, 3:
-            self.version(number, till() + 'static es_err setup(void) { return ES_OK; }', application='.setup = setup, .repeats_setup = true')
+            self.version(number, till() + 'static es_err setup(void) { return ES_OK; }', application='.setup = setup')
         self.start('--auto-purge')
         self.assertNotIn('hook', self.do('upgrade', 2))
         self.assertEqual(self.hooks(), {'1': False, '2': False})
@@ -205,24 +121,25 @@ class Setup(Case):
 
 
 class Operator(Case):
-    def versions(self, application):
+    def versions(self):
         for number in 1, 2:
-            self.version(number, application=application)
-        self.version(3, till(code='es_exit(1);'), application=application)
+            self.version(number)
+        self.version(3, till(code='es_exit(1);'))
         self.start()
         self.do('upgrade', 2)
         self.do('promote')
         self.do('upgrade', 3)
 
-    def test_a_rollback_after_a_fallback_warns_that_it_goes_back_further(self):
-        self.versions('')
+    def test_a_rollback_after_a_fallback_must_name_its_version(self):
+        self.versions()
         self.fall_back()
-        self.assertIn('already left version 3, so this goes back further, from 2 to 1', self.do('rollback'))
-        self.do('upgrade', 2, '--again')
+        self.assertIn('already left version 3. To go back further, from 2 to 1', self.do('rollback', status=1))
+        self.assertEqual(self.current(), 2)
+        self.do('upgrade', 3, '--again')
         self.assertNotIn('already left', self.do('rollback'))
 
-    def test_a_second_rollback_of_a_lossless_application_must_name_its_version(self):
-        self.versions(LOSSLESS)
+    def test_so_must_a_second_rollback(self):
+        self.versions()
         self.do('rollback')
         self.assertIn('engset rollback NODE 2', self.do('rollback', status=1))
         self.assertEqual(self.current(), 2)
@@ -253,7 +170,7 @@ class Operator(Case):
         for number in 1, 2:
             self.version(number)
         self.start()
-        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'till', '--step-seconds', 1000)
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'till', '--accept-loss', 'root/till', '--step-seconds', 1000)
         self.soon(lambda: 'proxy: 0 %' in self.log())
         command.send_signal(signal.SIGTERM)
         output = command.communicate(timeout=PATIENCE_S)[0]
@@ -300,7 +217,7 @@ class Operator(Case):
         self.assertNotIn('different', self.engset('upgrade', 'other', 2) + self.do('status'))
 
     def test_the_status_as_json_has_the_data_and_the_lines_of_the_text(self):
-        self.versions('')
+        self.versions()
         self.do('rollback')
         self.soon(lambda: 'version 3 is retired' in self.log() and 'version 1 is retired' in self.log())
         result = json.loads(self.do('status', '--json'))
@@ -443,7 +360,7 @@ class Reload(Case):
 
     def test_only_a_canary_sees_its_values(self):
         self.write('key => "sesame"', 'second')
-        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--reload-config', '--proxy', 'till', '--step-seconds', 1000)
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--reload-config', '--proxy', 'till', '--accept-loss', 'root/till', '--step-seconds', 1000)
         self.soon(lambda: 'proxy: 0 %' in self.log())
         self.assertEqual(self.values(), self.before)
         self.do('rollback', 2)

@@ -931,6 +931,7 @@ static void changes(void)
 {
     for (es_release_command c = {.verb = ES_RELEASE_UPGRADE, .again = true, .timeout_ms = 50};; es_sleep(2)) {
         c.version = (const char *const[]){"1", "2", "3"}[es_random() % 3];
+        c.accepted_losses = usual_losses;
         changes_made += es_release_do(&c) == ES_OK;
     }
 }

@@ -116,7 +116,7 @@ static es_release_command upgrade_to(int version)
 
 static void upgrade_succeeds(int version)
 {
-    EXPECT_INT(give(upgrade_to(version)), ES_OK);
+    EXPECT_INT(give_accepting(upgrade_to(version)), ES_OK);
     migrations_expect_plan(version);
     migrations_run(version);
     model.may_dangle = false;
@@ -125,7 +125,7 @@ static void upgrade_succeeds(int version)
 static void setup_fails(int version)
 {
     forest()->setup_fails_in = version + 1;
-    EXPECT_INT(give(upgrade_to(version)), ES_EINVAL);
+    EXPECT_INT(give_accepting(upgrade_to(version)), ES_EINVAL);
     forest()->setup_fails_in = 0;
     model.may_dangle = false;
 }
@@ -161,7 +161,7 @@ static void canary_is_rejected(int version)
         return;
     command_output[0] = '\0';
     const es_pid rejecter = es_spawn(canary_rejects, version);
-    const es_err error = give(command);
+    const es_err error = give_accepting(command);
     if (PRINTS("proxy: 0 %"))
         EXPECT_INT(error, ES_EPROTO);
     else
@@ -177,7 +177,7 @@ static void node_rolls_back(void)
 {
     if (!esi_version_is_on_trial() && esi_release_record.good_count < 2)
         return;
-    EXPECT_INT(DO(ROLLBACK, .restart_children = true), ES_OK);
+    EXPECT_INT(DO(ROLLBACK, .version = names[current()], .restart_children = true), ES_OK);
     EXPECT_INT(PRINTS("is ahead of the code"), database_is_ahead());
     model.may_dangle = false;
 }
@@ -235,11 +235,8 @@ static void action_take(void)
 /* A hook that points to unloaded code without a warning crashes the test, and so does a missing table. */
 static void setup_expect(void)
 {
-    const bool repeats = esi_version_current->application->repeats_setup;
-    if (!model.may_dangle) {
-        const int version = forest()->hook();
-        EXPECT(version == current() + 1 || !repeats);
-    }
+    if (!model.may_dangle)
+        EXPECT_INT(forest()->hook(), current() + 1);
     if (forest()->versions[current()].has_cache)
         EXPECT_INT(es_table_size(named("cache")), 0);
 }
@@ -321,7 +318,7 @@ static void commands_meet_an_outage(void)
     dry_run.dry_run = true;
     if (!node_starts())
         return;
-    EXPECT_INT(give(upgrade_to(1)), ES_OK);
+    EXPECT_INT(give_accepting(upgrade_to(1)), ES_OK);
     const es_behaviour *database = esi_objects_find(esi_version_current->objects, "database");
     const es_pid process = es_whereis(named("database"));
     EXPECT_INT(es_suspend(process), ES_OK);

@@ -21,5 +21,5 @@ static es_err application_setup(void)
 }
 
 ES_APPLICATION(conduit, .version = VERSION, .supervisor = &root, .setup = application_setup,
-               .reads_environment = true, .strict_upgrades = true,
+               .reads_environment = true,
                .env = "#{database => \"conduit.db\", token_key => \"\", request_ms => 5000}");

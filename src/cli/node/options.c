@@ -117,13 +117,11 @@ static void operator_read(const struct esi_option *option, const char *name, voi
 static void loss_read(const struct esi_option *option, const char *name, void *field)
 {
     static char names[ESI_LIST_MAX * ESI_NODE_TEXT];
-    static int count;
-    if (!*name || strlen(name) >= ESI_NODE_TEXT - 1)
-        esi_syntax_refuse("%s needs the name of a loss, as the plan prints it", option->name);
-    if (count == ESI_LIST_MAX)
-        esi_syntax_refuse("there are more than %d accepted losses", ESI_LIST_MAX);
-    count++;
     char *end = names + strlen(names);
+    if (!*name)
+        esi_syntax_refuse("%s needs the name of a loss, as the rejection prints it", option->name);
+    if (strlen(name) + sizeof " " > (size_t)(names + sizeof names - end))
+        esi_syntax_refuse("the names of the accepted losses exceed %zu bytes", sizeof names);
     for (; *name; name++)
         *end++ = *name == ' ' ? '_' : *name;
     *end = ' ';
@@ -190,12 +188,8 @@ static const struct esi_option options[] = {
      .help = "prints the plan, converts copies of the states, and changes nothing", .is_common = true},
     {"--restart-children", NULL, CHANGES, esi_read_flag, AT(command.restart_children),
      .help = "restarts the children whose changes cannot be applied in place", .is_common = true},
-    {"--strict", NULL, UPGRADE, esi_read_flag, AT(command.strict),
-     .help = "rejects the upgrade if a child would still need a restart"},
-    {"--lossless", NULL, UPGRADE, esi_read_flag, AT(command.lossless),
-     .help = "as --strict; also rejects a dropped field, and a child that keeps old code"},
-    {"--accept-loss", "NAME", UPGRADE, loss_read, AT(command.accepted_losses),
-     .help = "accepts a dropped field or old code, as the plan names it; may be repeated", .is_common = true},
+    {"--accept-loss", "NAMES", UPGRADE, loss_read, AT(command.accepted_losses),
+     .help = "accepts losses, as the rejection names them, with commas; may be repeated", .is_common = true},
     {"--verbose", NULL, CHANGES, esi_read_flag, AT(is_verbose),
      .help = "also prints the unchanged states and routine notes of the plan"},
     {"--json", NULL, CHANGES, esi_read_flag, AT(command.json),

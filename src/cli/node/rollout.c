@@ -120,7 +120,6 @@ static void member_take_back(struct esi_cluster_member *member)
         back.version = member->before.current;
         back.restart = given.restart;
         back.peers = peers;
-        back.accepted_losses = given.accepted_losses;
     }
     for (int64_t waited_ms = 0; waited_ms <= rollout_wait_ms(); waited_ms += BUSY_POLL_MS) {
         if (esi_member_refresh(member, given.version) != ES_OK)

@@ -16,9 +16,6 @@ es_err esi_change_version_save_record(void);
 /* Records that `version` is refused. A failure to write the record is logged. */
 void esi_change_version_refuse(const char *version, const char *reason);
 
-/* Does the command, or the application of `to`, ask for a strict upgrade? */
-bool esi_change_version_is_strict(const struct esi_version *to, const es_release_command *command);
-
 /* Makes the change or its dry run, and reports to the client. `prepare`, unless it is NULL, runs when the plan is
  * accepted. */
 es_err esi_change_version_by_request(struct esi_version *to, const struct esi_release_request *request,

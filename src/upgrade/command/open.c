@@ -24,6 +24,7 @@
 #include "upgrade/command/transition.h"
 #include "upgrade/convert/struct_message.h"
 #include "upgrade/switch/member_safe_point.h"
+#include "upgrade/load/setup.h"
 #include "upgrade/trial/alarm.h"
 #include "upgrade/release/attempts_io.h"
 #include "upgrade/trial/killed_trials.h"
@@ -58,6 +59,7 @@ static const struct esi_version_hooks version_hooks = {
     .begins = esi_member_begins,
     .goes_back = esi_release_goes_back,
     .restart_failed = esi_release_restart_failed,
+    .set_up = esi_setup_at_start,
     .conversion_failed = esi_member_conversion_failed,
 };
 

@@ -107,12 +107,11 @@ static void session_log(es_pid client, const struct esi_release_request *request
     const es_release_command *c = &request->command;
     const bool is_canary = strcmp(request->service, ESI_ONLY_LISTENER) == 0;
     const char *service = is_canary ? "" : request->service;
-    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s%s%s%s%s%s%s", node_of(client),
+    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s%s%s%s%s", node_of(client),
            esi_command_name(c->verb), *request->version ? " " : "", request->version,
            c->dry_run ? " --dry-run" : "", c->again ? " --again" : "", c->restart ? " --restart" : "",
            c->kill ? " --kill" : "", c->skip_busy ? " --skip-busy" : "", c->unchecked ? " --unchecked" : "",
-           c->restart_children ? " --restart-children" : "", c->strict ? " --strict" : "",
-           c->lossless ? " --lossless" : "", c->reload_config ? " --reload-config" : "",
+           c->restart_children ? " --restart-children" : "", c->reload_config ? " --reload-config" : "",
            is_canary ? " --canary" : "", *service ? " --proxy " : "", service);
 }
 

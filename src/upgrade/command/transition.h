@@ -31,6 +31,9 @@ void esi_transition_open(struct esi_transition *t);
 /* Surveys the node, and replaces the plan. The errors are those of esi_changeover_run(). */
 es_err esi_transition_plan(struct esi_transition *t);
 
+/* Adds the static variables that have changed by now to the losses of the plan. Only before the commit. */
+void esi_transition_find_statics(const struct esi_transition *t);
+
 /* Makes the version the candidate, and runs its .setup. */
 es_err esi_transition_set_up(struct esi_transition *t);
 

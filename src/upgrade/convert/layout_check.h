@@ -13,9 +13,12 @@
  *   older, newer              the hash of the type of persistent memory in that version
  *   copy                      the offset of a field in the older and the newer version, and its size; in bits
  *
- * A key without `same` or `differs` is not checked. Other lines: "both static NAME" for a variable, and "both
- * absent CAUSE" if the program cannot run here. The key copyable_NAME shows whether ES_CONVERT_FIELDS() could
- * convert a state. */
+ * A key without `same` or `differs` is not checked. The key copyable_NAME shows whether ES_CONVERT_FIELDS() could
+ * convert a state. The line "both absent CAUSE" says that the program cannot run here. The keys `older` and `newer`
+ * stand for a whole version:
+ *
+ *   described                 none. The version has debug information
+ *   static                    an extent of a static variable: its address and size in hexadecimal, its name, its file */
 #ifndef UPGRADE_CONVERT_LAYOUT_CHECK_H
 #define UPGRADE_CONVERT_LAYOUT_CHECK_H
 
@@ -38,6 +41,12 @@ static inline bool esi_layout_find(const char *report, const char *key, const ch
                                    char text[static ESI_LAYOUT_TEXT_BYTES])
 {
     return esi_layout_next(&report, key, kind, text);
+}
+
+static inline bool esi_layout_has_verdict(const char *report, const char *key)
+{
+    char text[ESI_LAYOUT_TEXT_BYTES];
+    return esi_layout_find(report, key, "same", text) || esi_layout_find(report, key, "differs", text);
 }
 
 #endif

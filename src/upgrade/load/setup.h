@@ -10,8 +10,11 @@ bool esi_version_has_setup(const struct esi_version *version);
 /* `version` is the candidate. ES_EINVAL: a function has failed or crashed. ES_ETIMEOUT, ES_ENOMEM, ES_ELIMIT. */
 es_err esi_setup_run(struct esi_version *version, bool is_way_back, int64_t timeout_ms);
 
-/* The current version stays, although the .setup of `rejected` may have run. Runs the current version's again for each
- * application with .repeats_setup. A failure is logged. */
+/* Runs the .setup of an application that starts. Call from: its master. */
+es_err esi_setup_at_start(const es_application *application);
+
+/* The current version stays, although the .setup of `rejected` may have run. Runs the current version's again. A
+ * failure is logged. */
 void esi_setup_restore(const struct esi_version *rejected, int64_t timeout_ms);
 
 /* May a library still call code that this .setup has given it? An older .setup cannot undo a hook that it does not know. */

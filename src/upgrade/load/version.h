@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 #include "upgrade/load/retired.h"
 #include "upgrade/load/score_types.h"
+#include "upgrade/load/statics.h"
 
 enum { ESI_VERSIONS = 8 };
 
@@ -30,6 +31,7 @@ struct esi_version {
     size_t part_count;
     struct esi_object *objects; /* objects.h */
     struct esi_loaded loaded;
+    struct esi_statics statics;
     struct esi_retired *retired; /* allocated before its constructors run, so that retiring cannot fail */
     struct esi_scores scores;
 };

@@ -7,7 +7,7 @@
 #include <string.h>
 #include "upgrade/release/client_output.h"
 
-enum { LINE_BYTES = 512, NAMES_BYTES = ESI_LOSS_NAMES_BYTES + 32 };
+enum { LINE_BYTES = 512 };
 
 enum kind {
     KIND_CHANGE,
@@ -126,34 +126,17 @@ static __attribute__((format(printf, 3, 4))) void clauses_add(char clauses[stati
     snprintf(clauses + length, LINE_BYTES - length, "%s%s", length > 0 ? separator : "", clause);
 }
 
-static void summary_add_losses(const struct esi_upgrade_plan *plan, char summary[static LINE_BYTES])
-{
-    char names[NAMES_BYTES];
-    if (plan->dropped_fields.all.count > 0)
-        clauses_add(summary, "; ", "drops %s",
-                    esi_loss_names_print(&plan->dropped_fields.all, names, sizeof names));
-    if (plan->lost_states == 1)
-        clauses_add(summary, "; ", "drops the state of 1 child");
-    else if (plan->lost_states > 1)
-        clauses_add(summary, "; ", "drops the states of %lld children", (long long)plan->lost_states);
-    if (!*summary)
-        clauses_add(summary, "; ", "drops no state");
-    if (plan->old_children.all.count > 0)
-        clauses_add(summary, "; ", "leaves old code in %s",
-                    esi_loss_names_print(&plan->old_children.all, names, sizeof names));
-}
-
-/* The brief form omits the notes on each init. */
-static void summary_print_inits(const struct esi_upgrade_plan *plan)
+/* Lists the subjects of the routine notes on `field`, which the brief form omits. Returns whether there is one. */
+static bool notes_print_subjects(const struct esi_upgrade_plan *plan, const char *field,
+                                 char names[static LINE_BYTES])
 {
     enum { NAMED_MAX = 8 };
-    const struct esi_release_client client = esi_release_client();
-    char names[LINE_BYTES] = "";
     long long count = 0;
+    *names = '\0';
     ESI_LIST_EACH(node, &plan->entries)
     {
         const struct esi_plan_text *text = &ESI_CONTAINER_OF(node, struct esi_plan_entry, in_plan)->text;
-        if (text->action != ESI_PLAN_ROUTINE_NOTE || strcmp(text->field, "init") != 0)
+        if (text->action != ESI_PLAN_ROUTINE_NOTE || strcmp(text->field, field) != 0)
             continue;
         count++;
         if (count <= NAMED_MAX)
@@ -161,7 +144,31 @@ static void summary_print_inits(const struct esi_upgrade_plan *plan)
     }
     if (count > NAMED_MAX)
         clauses_add(names, " ", "and %lld more", count - NAMED_MAX);
-    if (count > 0 && client.is_brief && !client.is_json)
+    return count > 0;
+}
+
+static void summary_add_losses(const struct esi_upgrade_plan *plan, char summary[static LINE_BYTES])
+{
+    char names[LINE_BYTES];
+    if (esi_losses_print_all(plan->losses, ESI_LOSS_FIELD | ESI_LOSS_STATIC, ", ", names) > 0)
+        clauses_add(summary, "; ", "drops %s", names);
+    if (plan->lost_states == 1)
+        clauses_add(summary, "; ", "drops the state of 1 child");
+    else if (plan->lost_states > 1)
+        clauses_add(summary, "; ", "drops the states of %lld children", (long long)plan->lost_states);
+    if (*plan->losses->unchecked)
+        clauses_add(summary, "; ", "may drop what it cannot compare");
+    if (!*summary)
+        clauses_add(summary, "; ", "drops no state");
+    if (notes_print_subjects(plan, "code", names))
+        clauses_add(summary, "; ", "leaves old code in %s", names);
+}
+
+static void summary_print_inits(const struct esi_upgrade_plan *plan)
+{
+    const struct esi_release_client client = esi_release_client();
+    char names[LINE_BYTES];
+    if (notes_print_subjects(plan, "init", names) && client.is_brief && !client.is_json)
         esi_release_reply("  note: init does not run again in %s", names);
 }
 

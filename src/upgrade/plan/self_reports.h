@@ -7,7 +7,4 @@
 /* Sets the hooks by which they report. */
 void esi_self_reports_register(void);
 
-/* Sets `lists_plain` of esi_survey_open(). */
-void esi_self_reports_list_plain(bool lists);
-
 #endif

@@ -124,12 +124,11 @@ static es_err survey_add_application(const struct esi_version *from, const es_ap
     return es_pid_is_none(report.pid) ? ES_OK : esi_spec_report_submit_copy(&report);
 }
 
-es_err esi_survey_open(const struct esi_version *from, const struct esi_version *to, bool lists_plain)
+es_err esi_survey_open(const struct esi_version *from, const struct esi_version *to)
 {
     const struct esi_version *const versions[] = {from, to};
     es_err error = ES_OK;
     esi_survey_clear();
-    esi_self_reports_list_plain(lists_plain);
     esi_spec_reports_open();
     for (size_t i = 0; error == ES_OK && i < from->part_count; i++) {
         const struct esi_part *before = from->parts[i],

@@ -38,7 +38,7 @@ bool esi_step_may_fail(const struct esi_upgrade_plan *plan, const struct esi_pla
 {
     if (plan->is_way_back)
         return true;
-    if (plan->is_strict || step->kind != ESI_PLAN_STEP_START || step->child->fate != ESI_FATE_ADDED)
+    if (step->kind != ESI_PLAN_STEP_START || step->child->fate != ESI_FATE_ADDED)
         return false;
     return step->child->change->specs[ESI_AFTER]->backoff.first_ms > 0;
 }
@@ -54,7 +54,7 @@ bool esi_step_await_retry(const struct esi_upgrade_plan *plan, const struct esi_
                           int failures)
 {
     enum { RETRIES = 3, FIRST_PAUSE_MS = 100 };
-    if (error != ES_EINVAL || failures > RETRIES || plan->is_strict || esi_step_may_fail(plan, step))
+    if (error != ES_EINVAL || failures > RETRIES || esi_step_may_fail(plan, step))
         return false;
     if (step->child->fate != ESI_FATE_ADDED || esi_trial_interrupts_command())
         return false;

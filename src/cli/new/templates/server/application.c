@@ -9,5 +9,4 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
                            .counts_all_memory = true}));
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
-               .setup = counter_setup, .repeats_setup = true, .lossless_upgrades = true,
-               .env = "#{limit => 1000000}");
+               .setup = counter_setup, .env = "#{limit => 1000000}");
