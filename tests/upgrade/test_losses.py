@@ -4,14 +4,14 @@ import json
 import re
 import shutil
 
-from release_node import PATIENCE_S, main
+from release_node import PATIENCE_S, compiled, main
 from test_way_back import CHILD, Case, till
 
 
 class Losses(Case):
     def remedies(self, *arguments):
         """Returns the options that the rejection of an upgrade prints."""
-        return re.findall(r', add: (.*)', self.do('upgrade', *arguments, status=1))
+        return re.findall(r', (?:add|use only): (.*)', self.do('upgrade', *arguments, status=1))
 
 
 class Fields(Losses):
@@ -223,6 +223,72 @@ class Statics(Losses):
         for number in 3, 4:
             self.call()
             self.assertIn('plan: drops no state;', self.do('upgrade', number))
+
+    def test_a_variable_that_has_changed_stays_a_loss_after_setup_has_set_it_again(self):
+        code = 'static int next; static es_err setup(void) { next = 1000; return ES_OK; }' + till(code='return es_reply(++next);')
+        for number in 1, 2:
+            self.version(number, code, application='.setup = setup')
+        self.start()
+        self.call()
+        self.do('upgrade', 2, '--accept-loss', self.file(1))
+        self.do('rollback')
+        self.assertEqual(self.call(), '1001')
+        self.assertEqual(self.remedies(2, '--again'), [f'--accept-loss {self.file(1)}:next'])
+
+    def test_many_files_are_named_instead_of_their_variables_and_the_rest_in_the_next_attempt(self):
+        files = [f'a_header_with_a_long_name_{i:02}.h' for i in range(20)]
+        for i, name in enumerate(files):
+            (self.home / name).write_text(f'static int first{i}, second{i};')
+        code = '\n' + ''.join(f'#include "{name}"\n' for name in files)
+        code += till(code=''.join(f'first{i}++; second{i}++;' for i in range(20)) + 'return es_reply(0);')
+        for number in 1, 2:
+            self.version(number, code)
+        self.start()
+        self.call()
+        self.assertRegex(self.do('upgrade', 2, status=1), r'(?s)\.h and more;.*the next attempt prints them')
+        first = self.remedies(2)[0].split()
+        self.assertEqual(first[1].split(','), files[:12])
+        self.do('upgrade', 2, *first, *self.remedies(2, *first)[0].split())
+
+    def test_the_variables_of_a_lambda_count_and_a_mutex_does_not(self):
+        if not shutil.which('g++'):
+            self.skipTest('g++ is not installed')
+        (self.home / 'next.cpp').write_text('''#include <mutex>
+            static std::once_flag once;
+            extern "C" int next(void) { std::call_once(once, [] {}); return [] { static int last; return ++last; }(); }''')
+        for number in 1, 2:
+            self.version(number, 'int next(void);' + till(code='return es_reply(next());'), flags=[str(self.home / 'next.cpp'), '-lstdc++'])
+        self.start()
+        self.call()
+        self.assertEqual(self.remedies(2), ['--accept-loss next.cpp:last'])
+
+    def test_a_builtin_version_loses_its_own_variables_but_not_those_of_main(self):
+        (self.home / 'main.c').write_text('''#include <engset.h>
+            extern const es_application app_application; static int calls;
+            static es_err join(const char *node, const es_join_options *options) { calls++; return es_node_join(node, options); }
+            int main(int count, char **arguments)
+            {
+                const es_release_options release = {.folder = "app", .builtin = &app_application, .node = "app@127.0.0.1", .join_by = join};
+                return es_release_run(&release, (es_args){count, arguments}, NULL) + 0 * calls;
+            }''')
+        self.version(2, till(code='static int64_t NAME; return es_reply(++NAME);'), flags=['-DNAME=renamed'])
+        program = compiled(str(self.home / self.file(2)), '-g', '-DVERSION="1"', '-DNAME=last', str(self.home / 'main.c'), package='engset')
+        self.node = self.background(program)
+        self.soon(lambda: self.call() == '1')
+        self.assertEqual(self.remedies(2), [f'--accept-loss {self.file(2)}:last'])
+
+    def test_a_rolling_upgrade_prints_the_losses_of_each_node(self):
+        for number in 1, 2:
+            self.version(number, till(code='static int a, b; return es_reply(es_is(request, es_am_true) ? ++a : ++b);'))
+        shutil.copytree(self.home / 'app', self.home / 'other')
+        self.start()
+        self.run_release('other', '--peer', 'app')
+        self.soon(lambda: 'other@' in self.do('nodes'))
+        self.do('call', 'till', 'true')
+        self.engset('call', 'other', 'till', 'false')
+        remedies = self.remedies(2, '--all')
+        self.assertEqual(remedies, [f'--accept-loss {self.file(1)}:{name}' for name in 'ab'])
+        self.do('upgrade', 2, '--all', *' '.join(remedies).split())
 
     def test_a_variable_that_first_changes_during_the_upgrade_rejects_it_before_the_switch(self):
         self.version(1, self.COUNTER)

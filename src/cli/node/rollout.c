@@ -103,6 +103,21 @@ static es_err member_check(const struct esi_cluster_member *member)
     return error == ES_EINVAL || error == ES_EEXIST || error == ES_ELIMIT ? ES_OK : error;
 }
 
+/* Each node may have other losses, so a rejection does not end the checks. The result is the first error. */
+static es_err members_check(void)
+{
+    char detail[LINE_BYTES] = "";
+    es_err first = ES_OK;
+    for (int i = 0; i < members.count && (first == ES_OK || first == ES_EINVAL); i++) {
+        const es_err error = members.all[i].has_left ? ES_OK : member_check(&members.all[i]);
+        if (error == ES_OK || first != ES_OK)
+            continue;
+        first = error;
+        snprintf(detail, sizeof detail, "%s", es_last_detail());
+    }
+    return first == ES_OK ? ES_OK : es_fail(first, "%s", detail);
+}
+
 static void member_take_back(struct esi_cluster_member *member)
 {
     es_release_command back = {.verb = ES_RELEASE_ROLLBACK,
@@ -189,9 +204,8 @@ static es_err rollout_upgrade(void)
     given.peers = peers;
 
     es_err error = rollout_verify();
-    for (int i = 0; i < members.count && error == ES_OK; i++)
-        if (!members.all[i].has_left)
-            error = member_check(&members.all[i]);
+    if (error == ES_OK)
+        error = members_check();
     if (has_omitted_lines)
         rollout_print("a line that several nodes share is printed for the first one; --verbose prints all");
     if (error != ES_OK || given.dry_run)

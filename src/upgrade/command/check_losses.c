@@ -5,35 +5,32 @@
 #include "upgrade/plan/print.h"
 #include "upgrade/release/client_output.h"
 
-/* Each remedy ends with its option, so that it can be copied. */
-static void remedy_print(const struct esi_upgrade_plan *plan, const char *effect, const char *option,
-                         const char *argument)
-{
-    esi_release_warn(plan->to->application->name, "remedy", "to %s, add: %s%s%s", effect, option,
-                     *argument ? " " : "", argument);
-}
+/* A remedy with an option ends with that, so that it can be copied. */
+#define REMEDY(plan, ...) esi_release_warn((plan)->to->application->name, "remedy", __VA_ARGS__)
 
-static void pending_print_remedies(const struct esi_upgrade_plan *plan, const es_release_command *command)
+static bool plan_has_unaccepted(const struct esi_upgrade_plan *plan, unsigned kinds)
 {
     char names[ESI_LOSS_NAMES_BYTES];
+    return esi_losses_print_unaccepted(plan->losses, kinds, names).count > 0;
+}
+
+static void remedy_print_accept(const struct esi_upgrade_plan *plan, unsigned kinds, const char *effect)
+{
+    char names[ESI_LOSS_NAMES_BYTES];
+    const struct esi_losses_printed printed = esi_losses_print_unaccepted(plan->losses, kinds, names);
+    REMEDY(plan, "to %s, add: --accept-loss %s", effect, names);
+    if (printed.is_truncated)
+        REMEDY(plan, "further names do not fit here, and the next attempt prints them");
+}
+
+static void remedy_print_restart(const struct esi_upgrade_plan *plan, const es_release_command *command)
+{
     if (plan->needs_new_node || command->restart_children)
-        remedy_print(plan, "start a new OS process, which drops all states", "--restart", "");
+        REMEDY(plan, "to start a new OS process, which drops all states, use only: --restart");
     else
-        remedy_print(plan, "restart the children marked with !, which drops their states",
-                     "--restart-children", "");
-    esi_losses_print_unaccepted(plan->losses, ESI_LOSS_PENDING, ",", names);
-    remedy_print(plan, "keep their old values until a later restart instead", "--accept-loss", names);
-}
-
-static void data_print_remedies(const struct esi_upgrade_plan *plan)
-{
-    char names[ESI_LOSS_NAMES_BYTES];
-    if (esi_losses_print_unaccepted(plan->losses, ESI_LOSS_STATIC, ",", names) > 0)
-        esi_release_warn(plan->to->application->name, "remedy",
-                         "keep lasting data in es_persistent_typed(), and list caches in .disposable_statics "
-                         "of ES_APPLICATION()");
-    esi_losses_print_unaccepted(plan->losses, ESI_LOSS_OF_DATA, ",", names);
-    remedy_print(plan, "drop that data", "--accept-loss", names);
+        REMEDY(plan,
+               "to restart the children marked with !, which drops their states, add: --restart-children");
+    remedy_print_accept(plan, ESI_LOSS_PENDING, "keep the old values until a later restart instead");
 }
 
 /* It prints the remedies for all causes, so that the next attempt succeeds. */
@@ -41,18 +38,21 @@ es_err esi_check_losses(struct esi_upgrade_plan *plan, const es_release_command 
 {
     char names[ESI_LOSS_NAMES_BYTES];
     const bool is_unchecked = *plan->losses->unchecked && !command->unchecked;
-    const bool needs_restart = esi_losses_print_unaccepted(plan->losses, ESI_LOSS_PENDING, ", ", names) > 0;
-    const bool drops_data = esi_losses_print_unaccepted(plan->losses, ESI_LOSS_OF_DATA, ", ", names) > 0;
+    const bool needs_restart = plan_has_unaccepted(plan, ESI_LOSS_PENDING);
+    const bool drops_data = esi_losses_print_unaccepted(plan->losses, ESI_LOSS_OF_DATA, names).count > 0;
     if (!is_unchecked && !needs_restart && !drops_data)
         return ES_OK;
     esi_plan_print_summary(plan);
     if (is_unchecked)
-        remedy_print(plan, "vouch that no type has changed, and that no static variable matters",
-                     "--unchecked", "");
+        REMEDY(plan,
+               "to vouch that no type has changed, and that no static variable matters, add: --unchecked");
     if (needs_restart)
-        pending_print_remedies(plan, command);
+        remedy_print_restart(plan, command);
+    if (plan_has_unaccepted(plan, ESI_LOSS_STATIC))
+        REMEDY(plan, "keep lasting data in es_persistent_typed(), and list caches in .disposable_statics of "
+                     "ES_APPLICATION()");
     if (drops_data) {
-        data_print_remedies(plan);
+        remedy_print_accept(plan, ESI_LOSS_OF_DATA, "drop that data");
         return es_fail(ES_EINVAL, "the upgrade would drop %s", names);
     }
     if (needs_restart)

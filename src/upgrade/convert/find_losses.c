@@ -92,6 +92,12 @@ void esi_losses_find_fields(struct esi_losses *losses, const struct esi_part *pa
 
 /* ---- static variables ---- */
 
+struct extent {
+    uintptr_t offset;
+    size_t size;
+    const char *name, *file;
+};
+
 /* The lines of the report on the variables of one version. */
 struct variables {
     const struct esi_version *version, *other;
@@ -113,15 +119,28 @@ static struct variables variables_of(const struct esi_version *version, const st
     return v;
 }
 
-/* The executable of a builtin version also has variables that stay, such as those of main(). Only their absence from
- * the other version tells them from the application's. */
+/* Splits the text of a line `static` into its parts. */
+static struct extent extent_parse(char *text)
+{
+    struct extent extent;
+    extent.offset = strtoull(text, &text, 16);
+    extent.size = strtoull(text, &text, 16);
+    text += strspn(text, " ");
+    extent.name = strsep(&text, " ");
+    extent.file = text ?: "";
+    return extent;
+}
+
+/* The executable of a builtin version also has variables that stay, such as those of main(). One belongs to the
+ * application if the other version has a variable with its name, or in its file. */
 static bool variable_is_of_application(const struct variables *v)
 {
-    char text[ESI_LAYOUT_TEXT_BYTES], name[ESI_LAYOUT_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES];
     if (!v->version->is_builtin)
         return true;
     for (const char *rest = v->report; esi_layout_next(&rest, v->other_key, "static", text);) {
-        if (sscanf(text, "%*x %*x %255s", name) == 1 && strcmp(name, v->name) == 0)
+        const struct extent other = extent_parse(text);
+        if (strcmp(other.name, v->name) == 0 || strcmp(other.file, v->file) == 0)
             return true;
     }
     return false;
@@ -141,15 +160,13 @@ static bool variable_is_disposable(const struct variables *v, const struct esi_v
 static bool variables_next_changed(struct variables *v)
 {
     while (esi_layout_next(&v->rest, v->key, "static", v->text)) {
-        char *rest;
-        const uintptr_t offset = strtoull(v->text, &rest, 16);
-        const size_t size = strtoull(rest, &rest, 16);
-        rest += strspn(rest, " ");
-        v->name = strsep(&rest, " ");
-        v->file = rest ?: "";
+        const struct extent extent = extent_parse(v->text);
+        v->name = extent.name;
+        v->file = extent.file;
         if (variable_is_disposable(v, v->version) || variable_is_disposable(v, v->other))
             continue;
-        if (esi_statics_have_changed(&v->version->statics, offset, size) && variable_is_of_application(v))
+        if (esi_statics_have_changed(&v->version->statics, extent.offset, extent.size) &&
+            variable_is_of_application(v))
             return true;
     }
     return false;
@@ -186,7 +203,7 @@ void esi_losses_warn_of_stale_statics(const struct esi_version *from, const stru
     esi_losses_init(&stale, (es_bin){0});
     for (struct variables v = variables_of(to, from, is_down); variables_next_changed(&v);)
         esi_losses_add(&stale, ESI_LOSS_STATIC, v.file, v.name);
-    if (esi_losses_print_all(&stale, ESI_LOSS_STATIC, ", ", names) > 0)
+    if (esi_losses_print_all(&stale, ESI_LOSS_STATIC, names).count > 0)
         esi_release_warn(to->application->name, "static",
                          "resumes: the static variables of version %s have the values that it left: %s",
                          to->name, names);

@@ -150,8 +150,10 @@ static bool notes_print_subjects(const struct esi_upgrade_plan *plan, const char
 static void summary_add_losses(const struct esi_upgrade_plan *plan, char summary[static LINE_BYTES])
 {
     char names[LINE_BYTES];
-    if (esi_losses_print_all(plan->losses, ESI_LOSS_FIELD | ESI_LOSS_STATIC, ", ", names) > 0)
-        clauses_add(summary, "; ", "drops %s", names);
+    const struct esi_losses_printed dropped =
+        esi_losses_print_all(plan->losses, ESI_LOSS_FIELD | ESI_LOSS_STATIC, names);
+    if (dropped.count > 0)
+        clauses_add(summary, "; ", "drops %s%s", names, dropped.is_truncated ? " and more" : "");
     if (plan->lost_states == 1)
         clauses_add(summary, "; ", "drops the state of 1 child");
     else if (plan->lost_states > 1)
