@@ -4,7 +4,7 @@
 
 #include "sql/worker.h"
 
-/* Its argument is {NameOfTheDatabase, Size, QueueLimit, WritersMax}. */
+/* Its argument is {NameOfTheDatabase, Size, QueueLimit, WritersMax, IsSqlite}. */
 extern const es_behaviour esi_sql_pool;
 
 /* Finds or makes the name of the pool: NAME/pool. Errors as es_atom_make(). */

@@ -3,11 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <engset/blocking.h>
+#include <engset/doctor.h>
 #include <engset/stream.h>
 #include "stores/common.h"
 #include "stores/sqlite_database.h"
 
 enum { NS_PER_MS = 1000000 };
+enum { HELD_SHARE = 4 }; /* a commit is held for at most this fraction of its time */
 
 static int deadline_left_ms(int64_t deadline_ns)
 {
@@ -28,6 +30,34 @@ static void connection_take_turn(struct esi_sqlite *c)
 {
     if (es_mutex_lock(c->file.turn) == ES_ENOMEM)
         es_exit(es_am_system_limit);
+}
+
+static void connection_report_long_log(struct esi_sqlite *c, int frames)
+{
+    esi_sqlite_hold_warn(&c->hold, frames, c->file.path);
+    esi_doctor_notice(es_self(), "database", 0, ESI_SQLITE_NOTICE_MS, ESI_SQLITE_PINNED_ADVICE,
+                      "The write-ahead log of %.400s has %d pages, and cannot be restarted while it is read.",
+                      c->file.path, frames);
+}
+
+/* Waits out the gap of sqlite_hold.h, if one is due. SQLite's checkpoints after the commits serve the other phases. The caller
+ * does not have the turn, so the gaps of several services overlap instead of adding up. */
+static void connection_hold(struct esi_sqlite *c, int64_t deadline_ns)
+{
+    const int64_t now_ns = es_now_ns(), release_ns = now_ns + (deadline_ns - now_ns) / HELD_SHARE;
+    /* The last commit, and so the last checkpoint, may be long ago. */
+    const bool needs_checkpoint = esi_sqlite_hold_is_futile(&c->hold, now_ns);
+    const struct esi_sqlite_log log =
+        needs_checkpoint ? esi_sqlite_log_checkpoint(c->database) : esi_sqlite_log_peek(c->database);
+    esi_sqlite_hold_advance(&c->hold, log, now_ns);
+    if (esi_sqlite_hold_is_futile(&c->hold, now_ns))
+        connection_report_long_log(c, log.frames);
+    while (c->hold.phase == ESI_SQLITE_GAP && es_now_ns() < release_ns) {
+        const struct esi_sqlite_log after = esi_sqlite_log_checkpoint(c->database);
+        esi_sqlite_hold_advance(&c->hold, after, es_now_ns());
+        if (c->hold.phase == ESI_SQLITE_GAP)
+            es_sleep(esi_sqlite_hold_pause_ms(&c->hold, es_now_ns()));
+    }
 }
 
 static es_err connection_fail(const struct esi_sqlite *c, es_err error)
@@ -155,6 +185,7 @@ static es_err sqlite_commit(void *connection, es_store_row *rows, size_t count, 
     struct esi_sqlite *c = connection;
     es_err error = ES_EBUSY;
     int code;
+    connection_hold(c, deadline_ns);
     connection_take_turn(c);
     connection_begin_call(c, deadline_ns);
     ES_BLOCKING {

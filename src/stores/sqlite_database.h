@@ -9,6 +9,7 @@
 #include <sqlite3.h>
 #include "cluster/store/extension.h"
 #include "stores/sqlite_file.h"
+#include "stores/sqlite_hold.h"
 
 enum { ESI_SQLITE_STATEMENTS_MAX = 20 };
 
@@ -18,6 +19,7 @@ struct esi_sqlite {
     sqlite3_stmt *statements[ESI_SQLITE_STATEMENTS_MAX];
     struct esi_sqlite_copy *loaded; /* the bytes that the last load or listing has returned */
     char error[128];                /* of the last call of SQLite that has failed */
+    struct esi_sqlite_hold hold;
     struct esi_sqlite_file file;
     char service[];
 };

@@ -1,4 +1,4 @@
-/* hold.c - how often a checkpointer holds the writers back, and what its pool does meanwhile, in simulated time. */
+/* hold.c - what a pool does while its checkpointer holds writers or readers back, in simulated time. */
 #include <engset.h>
 #include <engset/sql.h>
 #include <sqlite3.h>
@@ -6,7 +6,7 @@
 #include "ending.h"
 #include "expect.h"
 #include "sql/checkpointer.h"
-#include "sql/driver.h"
+#include "stores/sqlite_hold.h"
 
 enum { QUEUE_LIMIT = 100, TICK_MS = 10, NS_PER_MS = 1000000 };
 
@@ -15,7 +15,6 @@ ES_ATOM(single_name, "single");
 ES_ATOM(pool, "single/pool");
 ES_SQL(single, .address = "never_created.db", .size = 1, .queue_limit = QUEUE_LIMIT,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
-ES_SQL(reader, .address = "never_created.db", .size = 1, .transaction_idle_ms = ES_INFINITY);
 
 /* nap(Ms) stands for work. */
 static void nap(sqlite3_context *context, int count, sqlite3_value **values)
@@ -25,25 +24,16 @@ static void nap(sqlite3_context *context, int count, sqlite3_value **values)
     sqlite3_result_int(context, 0);
 }
 
-/* stop_checkpoints() lets the log grow without the pool's own checkpointer. */
-static void checkpoints_stop(sqlite3_context *context, int count, sqlite3_value **values)
-{
-    (void)count, (void)values;
-    sqlite3_result_int(context, sqlite3_wal_autocheckpoint(sqlite3_context_db_handle(context), 0));
-}
-
 static int connection_extend(sqlite3 *connection, char **error, const sqlite3_api_routines *routines)
 {
     (void)error, (void)routines;
-    sqlite3_create_function(connection, "stop_checkpoints", 0, SQLITE_UTF8, NULL, checkpoints_stop, NULL,
-                            NULL);
     return sqlite3_create_function(connection, "nap", 1, SQLITE_UTF8, NULL, nap, NULL, NULL);
 }
 
 static void start_and_hold(void)
 {
     es_start(&single, 0);
-    es_must(es_cast(pool, ES_TUPLE(hold, es_deadline_in_ms(ESI_SQL_HOLD_MS))));
+    es_must(es_cast(pool, ES_TUPLE(hold, es_deadline_in_ms(ESI_SQLITE_GAP_MS))));
 }
 
 static int64_t query_ms(int64_t timeout_ms, const char *sql)
@@ -66,10 +56,10 @@ static void patient_writer_main(void)
 SIMULATED_STORY(a_patient_writer_waits_until_the_end_of_the_hold, "")
 {
     start_and_hold();
-    es_sleep(ESI_SQL_HOLD_MS / 2);
+    es_sleep(ESI_SQLITE_GAP_MS / 2);
     const int64_t time_ms = write_ms(ES_INFINITY);
-    EXPECT_COMPARE(time_ms, >=, ESI_SQL_HOLD_MS / 2 - 1);
-    EXPECT_COMPARE(time_ms, <=, ESI_SQL_HOLD_MS / 2 + TICK_MS);
+    EXPECT_COMPARE(time_ms, >=, ESI_SQLITE_GAP_MS / 2 - 1);
+    EXPECT_COMPARE(time_ms, <=, ESI_SQLITE_GAP_MS / 2 + TICK_MS);
     EXPECT_INT(write_ms(ES_INFINITY), 0);
 }
 
@@ -99,10 +89,10 @@ SIMULATED_STORY(a_writer_with_a_short_timeout_overtakes_the_backlog_of_a_hold, "
 {
     es_pid last = ES_NO_PID;
     start_and_hold();
-    es_sleep(ESI_SQL_HOLD_MS / 2);
+    es_sleep(ESI_SQLITE_GAP_MS / 2);
     for (int i = 0; i < QUEUE_LIMIT / 2; i++)
         last = es_spawn(patient_writer_main);
-    es_sleep(ESI_SQL_HOLD_MS / 2 + 2 * TICK_MS);
+    es_sleep(ESI_SQLITE_GAP_MS / 2 + 2 * TICK_MS);
     write_ms(20);
     EXPECT(es_is_alive(last));
     EXPECT_GONE(last);
@@ -123,7 +113,7 @@ SIMULATED_STORY(a_query_that_arrives_between_the_end_of_a_hold_and_the_tick_come
 {
     es_term rows;
     start_and_hold();
-    es_sleep(ESI_SQL_HOLD_MS - 2);
+    es_sleep(ESI_SQLITE_GAP_MS - 2);
     es_spawn(patient_writer_main);
     es_sleep(4);
     EXPECT_INT(es_sql_query(&single, ES_INFINITY, &rows, "SELECT n FROM t"), ES_OK);
@@ -137,31 +127,108 @@ SIMULATED_STORY(a_hold_ends_when_the_checkpointer_exits, "")
     EXPECT_COMPARE(write_ms(ES_INFINITY), <, TICK_MS);
 }
 
-/* Its snapshot is the newest, so only a hold shows that the reader is long. The story is the checkpointer's pool. */
-SHORT_STORY(futile_holds_become_rare_and_begin_at_the_same_times_in_all_pools)
+/* ---- readers ---- */
+
+static void readers_hold(int64_t time_ms)
 {
-    enum { PERIOD_MS = 2000, PERIOD_MAX_MS = 64000, ROUNDS = 8 };
-    int64_t last_ms = 0, gap_ms = 0;
+    es_must(es_cast(pool, ES_TUPLE(hold_readers, es_deadline_in_ms(time_ms))));
+}
+
+static void start_and_hold_readers(void)
+{
     es_start(&single, 0);
-    es_start(&reader, 0);
-    query_ms(ES_INFINITY, "SELECT stop_checkpoints()");
-    query_ms(ES_INFINITY, "INSERT INTO t VALUES (zeroblob(17000000))");
-    EXPECT_INT(es_sql_query(&reader, ES_INFINITY, NULL, "BEGIN DEFERRED"), ES_OK);
-    EXPECT_INT(es_sql_query(&reader, ES_INFINITY, NULL, "SELECT count(*) FROM t"), ES_OK);
-    es_sleep(PERIOD_MS / 3);
-    const es_pid checkpointer = es_spawn_opt(ES_WITH(.stack_size_bytes = ESI_SQL_STACK_BYTES),
-                                             esi_sql_checkpointer_main, ES_TUPLE(single_name, es_self()));
-    for (int round = 0; round < ROUNDS; round++) {
-        EXPECT(got_within(ES_TUPLE(es_am_gen_cast, ES_TUPLE(hold, ES_ANY)), 2 * PERIOD_MAX_MS));
-        const int64_t now_ms = es_now_ns() / NS_PER_MS;
-        EXPECT(round == 0 || now_ms % PERIOD_MS < TICK_MS);
-        gap_ms = now_ms - last_ms;
-        last_ms = now_ms;
+    readers_hold(ESI_SQLITE_DRAIN_MS);
+}
+
+static void slow_reader_main(void)
+{
+    query_ms(1000, "SELECT nap(600)");
+}
+
+SIMULATED_STORY(a_held_reader_waits_until_the_end_of_the_hold_and_delays_no_writer, "")
+{
+    start_and_hold_readers();
+    const es_pid slow = es_spawn(slow_reader_main);
+    es_sleep(1);
+    EXPECT_INT(write_ms(1), 0);
+    const int64_t time_ms = query_ms(ES_INFINITY, "SELECT 1");
+    EXPECT_COMPARE(time_ms, >=, ESI_SQLITE_DRAIN_MS - 2);
+    EXPECT_COMPARE(time_ms, <=, ESI_SQLITE_DRAIN_MS + TICK_MS);
+    EXPECT_GONE(slow);
+}
+
+SIMULATED_STORY(a_reader_is_held_for_three_quarters_of_its_timeout_and_then_has_all_of_it, "")
+{
+    start_and_hold_readers();
+    EXPECT_COMPARE(query_ms(1, "SELECT 1"), <=, 1);
+    const int64_t held_ms = query_ms(1000, "SELECT nap(990)") - 990;
+    EXPECT_COMPARE(held_ms, >=, 750 - 2 * TICK_MS);
+    EXPECT_COMPARE(held_ms, <=, 750);
+}
+
+/* With a new timeout each at the end of the hold, the second would fail. */
+SIMULATED_STORY(held_readers_resume_as_connections_become_free, "")
+{
+    es_start(&single, 0);
+    readers_hold(100);
+    es_spawn_link(slow_reader_main);
+    es_sleep(1);
+    const int64_t time_ms = query_ms(1000, "SELECT nap(600)");
+    EXPECT_COMPARE(time_ms, >=, 100 + 2 * 600 - TICK_MS);
+    EXPECT_COMPARE(time_ms, <=, 100 + 2 * 600 + 2 * TICK_MS);
+}
+
+static void quick_reader_main(void)
+{
+    query_ms(ES_INFINITY, "SELECT 1");
+}
+
+SIMULATED_STORY(a_hold_of_readers_ends_before_they_could_fill_the_queue, "")
+{
+    es_pid last = ES_NO_PID;
+    start_and_hold_readers();
+    for (int i = 0; i < 2 * QUEUE_LIMIT; i++) {
+        last = es_spawn_link(quick_reader_main);
+        es_sleep(1);
     }
-    EXPECT_INT(gap_ms, PERIOD_MAX_MS);
-    EXPECT_INT(es_sql_query(&reader, ES_INFINITY, NULL, "COMMIT"), ES_OK);
-    es_sleep(PERIOD_MAX_MS + PERIOD_MS);
-    EXPECT(!es_is_alive(checkpointer));
+    EXPECT(!es_is_alive(last));
+}
+
+SIMULATED_STORY(a_reader_that_is_queued_when_the_hold_begins_is_held_too, "")
+{
+    es_start(&single, 0);
+    es_spawn_link(slow_reader_main);
+    es_sleep(1);
+    const es_pid queued = es_spawn_link(quick_reader_main);
+    es_sleep(1);
+    readers_hold(1000);
+    es_sleep(900);
+    EXPECT(es_is_alive(queued));
+    EXPECT_GONE(queued);
+}
+
+SIMULATED_STORY(a_hold_of_readers_ends_when_the_checkpointer_exits, "")
+{
+    start_and_hold_readers();
+    es_must(es_cast(pool, long_log));
+    EXPECT_COMPARE(query_ms(ES_INFINITY, "SELECT 1"), <, TICK_MS);
+}
+
+/* The checkpointer runs for as long as the database's process does not reply. */
+SIMULATED_STORY(a_statement_that_has_always_been_quick_is_not_held, "")
+{
+    es_start(&single, 0);
+    write_ms(ES_INFINITY);
+    es_must(es_sys_suspend(single_name));
+    es_must(es_cast(pool, long_log));
+    query_ms(ES_INFINITY, "SELECT 1");
+    for (int i = 0; i < 3; i++)
+        EXPECT_INT(es_sql_query(&single, ES_INFINITY, NULL, "SELECT nap($1)", i % 2 * 50), ES_OK);
+    readers_hold(500);
+    EXPECT_INT(query_ms(ES_INFINITY, "SELECT 1"), 0);
+    const int64_t begin_ns = es_now_ns();
+    EXPECT_INT(es_sql_query(&single, ES_INFINITY, NULL, "SELECT nap($1)", 0), ES_OK);
+    EXPECT_COMPARE((es_now_ns() - begin_ns) / NS_PER_MS, >=, 499);
 }
 
 int main(void)

@@ -164,6 +164,18 @@ class Sqlite(Both, unittest.TestCase):
         node.close()
         return None
 
+    def test_the_doctor_names_the_reader_that_pins_the_log_and_no_query_fails(self):
+        node = self.start()
+        for sql in 'BEGIN DEFERRED /* yearly report */', 'SELECT * FROM items':
+            node.rows(sql)
+        self.script('CREATE TABLE photos AS SELECT zeroblob(20000000)')  # the pool finishes no statement meanwhile
+        soon(lambda: re.search('write-ahead log of the database database[^"]*yearly report', self.engset(node, 'doctor', '--json')), node.child.log)
+        node.rows(RAISE, who='b')
+        self.assertEqual(node.price(), 1)
+        self.assertEqual(node.rows('SELECT price FROM items'), [{'price': 0}])
+        node.rows('COMMIT')
+        soon(lambda: 'write-ahead log' not in self.engset(node, 'doctor', '--json'), node.child.log)
+
     def test_the_tools_name_a_full_pool_a_slow_statement_and_a_lost_database(self):
         node = soon(self.start_with_slow_statement)
         node.rows('BEGIN')
