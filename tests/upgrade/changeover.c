@@ -213,6 +213,14 @@ static void upgrades(es_term boss)
     es_send(boss, ES_TUPLE(told, (int)es_release_do(&command)));
 }
 
+SIMULATED_RELEASE_STORY(a_simulated_world_upgrades_although_it_compares_no_types, "")
+{
+    esi_losses_assume_comparable = false;
+    EXPECT(UPGRADE("2") == ES_OK);
+    EXPECT(PRINTS("not checked"));
+    esi_losses_assume_comparable = true;
+}
+
 SIMULATED_RELEASE_STORY(a_second_upgrade_is_refused_while_one_runs, "REL-15")
 {
     EXPECT(es_sys_suspend(till) == ES_OK);
