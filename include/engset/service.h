@@ -52,7 +52,8 @@ typedef struct es_service_spec {
     const char *number_folder;
     /* The name of an application whose settings `nodes` (a list of atoms, `elastic` or `elastic_client`),
      * `lease_ms`, `number_folder` and `database` (binaries) replace these fields, if they are set. They are
-     * read when the service's process starts. */
+     * read when the service's process starts. Without `nodes` or .nodes it does not start on a node that has
+     * a name, or if `database` is PostgreSQL: set `nodes` to [] if there is only one node. */
     const char *settings;
     int64_t shutdown_ms;  /* how long the copy has to stop, while the lease lasts; 0: 4,000 */
     int64_t hand_over_ms; /* how long its state may take to reach the next holder; 0: 5,000 */

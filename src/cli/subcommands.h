@@ -22,6 +22,11 @@
     NODE(purge, "unload a node's old versions, or list what uses them", ES_RELEASE_PURGE, "NODE [VERSION]", \
          "Unloads old and retired versions, or lists what still uses them. Make sure that no thread,\n" \
          "signal handler, library or malloc() block still refers to their code or variables.") \
+    NODE(reload, "apply a node's changed configuration files while it runs", ES_RELEASE_RELOAD, "NODE", \
+         "Reads the files of --config and the secret files again, checks the values, applies all or none,\n" \
+         "and runs each .configure. It is rejected if a listener, database or service would need a restart,\n" \
+         "and while a version is on trial. The environment is read only at a start.\n\n" \
+         "With --all it checks on each node first, reloads them one by one, and stops if one fails.") \
     NODE(rollback, "roll a node back to its known good version", ES_RELEASE_ROLLBACK, "NODE [VERSION]", \
          "Rolls the node back to its known good version, or from that to the one before. The version that\n" \
          "it leaves is refused from then on. With VERSION it leaves only that one: if another one runs,\n" \

@@ -21,16 +21,15 @@
 #include "supervise/setting_syntax.h"
 #include "term/parse.h"
 
-ES_ATOMS(config_file, secret_file, setting_warning, setting_error);
+ES_ATOMS(config_file, secret_file, setting_warning, setting_note, setting_error);
 
 struct reader {
-    const char *source;         /* begins each message: an option, a variable or a path */
-    const char *form;           /* of the option's value */
-    const char *application;    /* whose .env is in `defaults`; NULL: none */
-    es_term defaults;           /* a map, or none */
-    es_pid client;              /* gets the messages, and nothing is set; ES_NO_PID: the program starts */
-    es_builder *values, *files; /* of a reading; NULL: it is not needed */
-    es_term former_files;       /* as for esi_settings_read_again(); only with a client */
+    const char *source;      /* begins each message: an option, a variable or a path */
+    const char *form;        /* of the option's value */
+    const char *application; /* whose .env is in `defaults`; NULL: none */
+    es_term defaults;        /* a map, or none */
+    es_pid client;           /* gets the messages, and nothing is set; ES_NO_PID: the program starts */
+    es_builder *values;      /* of a reading; NULL: it is not needed */
     /* A list of what was read: {config_file, Path}, {secret_file, Source, Name, Key, Path}, or the key and the entry of a value
      * from elsewhere. NULL: it is not needed, or a file is being read. */
     es_builder *steps;
@@ -410,22 +409,8 @@ static void config_refuse_zeros(const struct reader *r, const char *text, size_t
     reader_exit(r, r->source);
 }
 
-/* A failed export leaves a blank file. At a reload that would reset all its settings. */
-static void config_note_content(const struct reader *r, const char *text)
-{
-    const es_term path = es_lend(ES_T(r->source));
-    const bool is_blank = text[strspn(text, " \t\r\n")] == '\0';
-    if (!is_blank && r->files) {
-        es_build(r->files, path);
-        es_build(r->files, true);
-    }
-    if (is_blank && !es_pid_is_none(r->client) && !es_is_none(es_map_get(r->former_files, path))) {
-        es_fail(ES_EINVAL, "the file has become empty: restore it, or write #{} to remove its settings");
-        reader_exit(r, r->source);
-    }
-}
-
-/* Returns the term of the file, which the caller owns; es_none(): it has none. */
+/* Returns the term of the file, which the caller owns. A file must have one: a failed export leaves it empty,
+ * and the node would run with the defaults. */
 static es_term config_parse(const struct reader *r)
 {
     size_t length = 0;
@@ -437,7 +422,6 @@ static es_term config_parse(const struct reader *r)
         reader_exit(r, error == ES_EOS ? "--config" : r->source);
     config_refuse_zeros(r, text, length);
     const struct esi_text_file file = esi_text_file_read(text, length);
-    config_note_content(r, file.text);
     esi_enter();
     error = esi_parse_config(file.text, file.size, &result);
     esi_leave();
@@ -445,12 +429,12 @@ static es_term config_parse(const struct reader *r)
         reader_exit(r, r->source);
     if (result.line)
         reader_warn(r, "line %zu: ${...} is not expanded: use --set-env to read a variable", result.line);
-    if (length == 0)
-        reader_warn(r, "the file is empty, and changes no setting");
-    else if (es_is_none(all))
-        reader_warn(r, "the file has only whitespace and comments, and %s%s",
-                    es_pid_is_none(r->client) ? "changes no setting" : "so gives no setting a value",
-                    strstr(text, "%{") ? ": a map begins with #{, not with Elixir's %{" : "");
+    if (es_is_none(all)) {
+        es_fail(ES_EINVAL, "the file is empty, or has only comments: %s",
+                strstr(text, "%{") ? "a map begins with #{, not with Elixir's %{"
+                                   : "restore it, or write #{} for no settings");
+        reader_exit(r, r->source);
+    }
     es_free(text);
     return all;
 }
@@ -579,8 +563,6 @@ static void config_read_file(struct reader *r, const char *path, bool is_include
 {
     r->source = path;
     const es_term all = config_parse(r);
-    if (es_is_none(all))
-        return;
     if (es_is_map(all))
         config_read_map(r, all);
     else if (es_list_length(all) < 0)
@@ -670,11 +652,12 @@ static void option_set_env(struct reader *r, const char *text)
         reader_fail(r, &a);
     }
     a.text = variable_get(name);
-    if (a.text)
-        value_set_from_variable(r, &a);
-    else
-        reader_warn(r, "the variable %s has no value, and does not change %s.%s", name, a.application,
-                    es_atom_text(a.key));
+    if (!a.text) {
+        es_fail(ES_EINVAL, "the variable %s is not set, or is empty: give it a value, or remove the option",
+                name);
+        reader_fail(r, &a);
+    }
+    value_set_from_variable(r, &a);
 }
 
 static void option_set_secret(struct reader *r, const char *text)
@@ -683,8 +666,19 @@ static void option_set_secret(struct reader *r, const char *text)
     secret_set(r, &a);
 }
 
-/* Reads `argument` if it is an option of the library. Others are the program's. True: it has used `next`. */
-static bool option_read(struct reader *r, const char *argument, const char *next)
+static ES_NORETURN void option_reject(struct reader *r, const char *argument)
+{
+    char what[64];
+    const int shown = (int)strcspn(argument, "=:"); /* the rest may have a password */
+    snprintf(what, sizeof what, "unknown argument '%.*s%s'", shown < 32 ? shown : 32, argument,
+             shown > 32 || argument[shown] ? "..." : "");
+    es_fail(ES_EINVAL, "use --config FILE, --set NAME.KEY=TERM, --set-env NAME.KEY=VARIABLE or --set-secret "
+                       "NAME.KEY=FILE");
+    reader_exit(r, what);
+}
+
+/* Reads `argument` if it is an option of the library. Returns how many arguments it has used. */
+static int option_read(struct reader *r, const char *argument, const char *next)
 {
     static const struct {
         const char *name, *form;
@@ -707,9 +701,9 @@ static bool option_read(struct reader *r, const char *argument, const char *next
             reader_exit(r, r->source);
         }
         options[i].read(r, value);
-        return !argument[length];
+        return argument[length] ? 1 : 2;
     }
-    return false;
+    return 0;
 }
 
 /* ---- .reads_environment ---- */
@@ -819,42 +813,28 @@ static es_term builder_finish(es_builder *builder)
     return es_builder_finish(builder);
 }
 
-static void reader_begin_reading(struct reader *r)
-{
-    r->values = es_builder_new();
-    r->files = es_builder_new();
-    es_build_map(r->values);
-    es_build_map(r->files);
-}
-
-/* The caller owns the result. */
-static es_term reader_finish_reading(struct reader *r)
-{
-    const es_term values = builder_finish(r->values), files = builder_finish(r->files);
-    const es_term reading = es_keep(ES_TUPLE(values, files));
-    es_drop(values);
-    es_drop(files);
-    return reading;
-}
-
 static void reader_keep_start(struct reader *r)
 {
-    const es_term steps = builder_finish(r->steps), reading = reader_finish_reading(r);
+    const es_term steps = builder_finish(r->steps), reading = builder_finish(r->values);
     es_must(esi_keep_outside(es_lend(ES_TUPLE(steps, reading)), &at_start));
     es_drop(steps);
     es_drop(reading);
 }
 
-void esi_settings_read(const es_application *application, es_args args)
+void esi_settings_read(const es_application *application, es_args args, bool takes_all)
 {
     struct reader r = {.defaults = es_none()};
     if (esi_version_hooks) {
         es_build_list(r.steps = es_builder_new());
-        reader_begin_reading(&r);
+        es_build_map(r.values = es_builder_new());
     }
     environment_read_with_needs(&r, application);
-    for (int i = 1; i < args.count; i++)
-        i += option_read(&r, args.values[i], i + 1 < args.count ? args.values[i + 1] : NULL);
+    for (int i = 1; i < args.count;) {
+        const int used = option_read(&r, args.values[i], i + 1 < args.count ? args.values[i + 1] : NULL);
+        if (used == 0 && takes_all)
+            option_reject(&r, args.values[i]);
+        i += used ?: 1;
+    }
     es_drop(r.defaults);
     if (r.steps)
         reader_keep_start(&r);
@@ -865,39 +845,84 @@ es_term esi_settings_of_start(void)
     return at_start.w ? es_tuple_get(at_start, 1) : es_none();
 }
 
-/* False: the step has no file. Its strings stay until the process exits. */
-static bool step_repeat(struct reader *r, es_term step)
+/* Reads the file of a step. Returns its values, which the caller owns; es_none(): the step has no file. Its strings stay
+ * until the process exits. */
+static es_term step_read_file(struct reader *r, es_term step)
 {
     es_term source, name, path;
     es_atom key;
-    if (es_match(step, ES_TUPLE(config_file, &path))) {
+    const bool is_config = es_match(step, ES_TUPLE(config_file, &path));
+    if (!is_config && !es_match(step, ES_TUPLE(secret_file, &source, &name, &key, &path)))
+        return es_none();
+    es_build_map(r->values = es_builder_new());
+    if (is_config) {
         config_read(r, esi_setting_new_text(path));
-        return true;
-    }
-    if (es_match(step, ES_TUPLE(secret_file, &source, &name, &key, &path))) {
+    } else {
         r->source = esi_setting_new_text(source);
         secret_set(r, &(struct assignment){esi_setting_new_text(name), key, esi_setting_new_text(path)});
-        return true;
     }
-    es_build(r->values, es_tuple_get(step, 0));
-    es_build(r->values, es_tuple_get(step, 1));
-    return false;
+    return builder_finish(r->values);
 }
 
-es_term esi_settings_read_again(es_pid client, es_term former_files)
+static void map_add_all(es_builder *map, es_term more)
 {
-    struct reader r = {.defaults = es_none(), .client = client, .former_files = former_files};
+    es_term key, value;
+    for (size_t i = 0; es_map_at(more, i, &key, &value); i++) {
+        es_build(map, key);
+        es_build(map, value);
+    }
+}
+
+/* Tells the client of each key for which an edit may not have the effect that the user expects. The maps are readings:
+ * of the files, of the other sources, and of both. */
+static void overrides_report(es_pid client, es_term files, es_term fixed, es_term all)
+{
+    es_term key, entry;
+    es_bin text;
+    for (size_t i = 0; es_map_at(fixed, i, &key, &entry); i++) {
+        const bool is_variable = es_get_bin(es_tuple_get(entry, 1), &text);
+        const bool is_in_file = !es_is_none(es_map_get(files, key));
+        const bool is_in_effect = es_equal(es_map_get(all, key), entry);
+        const char *remark = NULL;
+        if (is_variable && !is_in_effect)
+            remark = "a file overrides the environment";
+        else if (is_variable && is_in_file)
+            remark = "the environment overrides the files, and is read only at a start";
+        else if (is_variable)
+            remark = "it comes from the environment, which is read only at a start";
+        else if (is_in_effect && is_in_file)
+            remark = "--set overrides the files";
+        if (remark)
+            es_must(es_send(client, ES_TUPLE(setting_note, es_self(), key, remark)));
+    }
+}
+
+es_term esi_settings_read_again(es_pid client)
+{
+    struct reader r = {.defaults = es_none(), .client = client};
+    es_builder *files = es_builder_new(), *fixed = es_builder_new(), *all = es_builder_new();
+    es_build_map(files);
+    es_build_map(fixed);
+    es_build_map(all);
     bool has_file = false;
-    reader_begin_reading(&r);
     for (es_term steps = at_start.w ? es_tuple_get(at_start, 0) : es_nil(), step;
-         es_get_cons(steps, &step, &steps);)
-        has_file |= step_repeat(&r, step);
+         es_get_cons(steps, &step, &steps);) {
+        es_term values = step_read_file(&r, step);
+        const bool is_file = !es_is_none(values);
+        if (!is_file)
+            values = es_keep(ES_MAP(es_tuple_get(step, 0), es_tuple_get(step, 1)));
+        map_add_all(is_file ? files : fixed, values);
+        map_add_all(all, values);
+        es_drop(values);
+        has_file |= is_file;
+    }
     if (!has_file) {
         es_fail(ES_EINVAL, "the node was started without --config and without a secret file");
         reader_exit(&r, "there is nothing to read");
     }
-    es_drop(r.defaults);
-    return reader_finish_reading(&r);
+    const es_term reading = builder_finish(all);
+    overrides_report(client, builder_finish(files), builder_finish(fixed), reading);
+    return reading;
 }
 
 static void settings_forget(void)

@@ -62,18 +62,23 @@ class Unit(Project):
     def test_systemd_accepts_the_unit(self):
         self.make_project('web-shop --template http')
         unit = self.folder / 'web_shop.service'
-        unit.write_text(unit.read_text().replace('ExecStart=engset ', f'ExecStart={self.bin}/engset '))
+        unit.write_text(unit.read_text().replace('=engset ', f'={self.bin}/engset '))
         shutil.copy(unit, test_new.ROOT.name)  # systemd takes no path with a blank
         output = os_process.output('systemd-analyze', 'verify', pathlib.Path(test_new.ROOT.name, unit.name))
         self.assertEqual(re.sub(r'(?m)^(/usr)?/lib/systemd/.*\n', '', output), '')  # it also warns of the system's own units
 
-    def test_the_command_of_the_unit_takes_its_settings_from_the_environment(self):
+    def test_the_command_of_the_unit_takes_its_settings_from_the_environment_and_its_file(self):
         self.make_project('web-shop')
         command, = re.findall(r'^ExecStart=(.*)', (self.folder / 'web_shop.service').read_text(), re.M)
         self.shell('make release RELEASE=state/release CFLAGS=-g')
         self.env['WEB_SHOP_LIMIT'] = '1'
-        self.start(command.replace('/var/lib/web_shop', 'state'), lambda _: self.attempt('engset call web_shop counter get').returncode == 0)
+        self.start(command.replace('/var/lib/web_shop', 'state').replace('/etc/', ''), lambda _: self.attempt('engset call web_shop counter get').returncode == 0)
         self.assertIn('out_of_range', self.shell('engset call web_shop counter "{add, 2}"'))
+        config = self.folder / 'web_shop.config'
+        config.write_text(config.read_text().replace('#{\n', '#{limit => 2\n'))
+        command, = re.findall(r'^ExecReload=(.*)', (self.folder / 'web_shop.service').read_text(), re.M)
+        self.assertIn('web_shop.limit: a file overrides the environment', self.shell(command))
+        self.assertIn('{ok,2}', self.shell('engset call web_shop counter "{add, 2}"'))
 
 
 @unittest.skipUnless(shutil.which('unshare'), 'unshare is not installed')

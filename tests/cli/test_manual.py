@@ -43,7 +43,7 @@ class Pages(unittest.TestCase):
 class Completions(unittest.TestCase):
     def test_bash_completes_subcommands_and_options(self):
         script = '. "$0"; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _engset "$1" "${!#}"; echo "${COMPREPLY[*]}"'
-        for words, expected in [(['r'], ['rollback', 'run']), TEMPLATES] + [([name, '-'], ['--help', *options]) for name, options in OPTIONS.items()]:
+        for words, expected in [(['r'], ['reload', 'rollback', 'run']), TEMPLATES] + [([name, '-'], ['--help', *options]) for name, options in OPTIONS.items()]:
             self.assertEqual(output('bash', '-c', script, ROOT / 'src/cli/completion/engset', ENGSET, *words).split(), expected)
 
     @unittest.skipUnless(shutil.which('zsh'), 'zsh is not installed')

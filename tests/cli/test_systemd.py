@@ -45,7 +45,8 @@ class Service(test_new.Installed):
         """Runs the commands of the project's README, but does not start the service."""
         project, copy = self.project(template), self.machine.root / 'home/shop'
         shutil.copytree(project / 'dist', copy / 'dist')
-        shutil.copy(project / 'shop.service', copy)
+        for name in 'shop.service', 'shop.config':
+            shutil.copy(project / name, copy)
         self.machine.give(copy)
         commands = re.search(r'^sudo useradd.*?--now shop$', (project / 'README.md').read_text(), re.S | re.M)[0]
         self.machine.run('cd /home/shop\n' + re.sub(r'sudo |make release RELEASE=dist && |--now ', '', commands))
@@ -142,6 +143,17 @@ class Service(test_new.Installed):
         self.assertEqual(self.machine.run('stat -c "%a %U:%G" /etc/cookie'), '440 root:root')
         self.machine.run('systemctl start shop')
         self.machine.run('chmod 444 /etc/cookie; systemctl restart shop', status=1)
+
+    def test_a_reload_applies_the_file_or_fails(self):
+        self.install()
+        self.machine.run('systemctl start shop; systemctl reload shop')
+        self.restart()
+        for value, status in (0, 1), (1000, 0):
+            self.machine.run(f"echo '#{{shop => #{{client_ms => {value}}}}}' >/etc/shop.config")
+            self.machine.run('systemctl reload shop', status=status)
+        for line in 'shop.client_ms must be an integer', 'the setting client_ms changes', 'shop.request_ms: it comes from the environment':
+            self.soon(lambda: line in self.journal())
+        self.assertEqual((self.show('SubState'), self.show('NRestarts')), ('running', '0'))
 
     def test_the_journal_names_the_application(self):
         self.install()

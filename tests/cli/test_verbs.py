@@ -43,7 +43,7 @@ class InFolder(unittest.TestCase):
 class Command(InFolder):
     def test_each_verb_is_listed_and_has_its_help(self) -> None:
         verbs = re.findall(r'^  (\w+) ', self.engset(0, 'help')[0].partition('Run and upgrade')[2], re.M)  # the others: tests/observe
-        self.assertEqual(sorted(verbs), 'admit certs contract load new promote purge rollback run status test upgrade'.split())
+        self.assertEqual(sorted(verbs), 'admit certs contract load new promote purge reload rollback run status test upgrade'.split())
         for verb in verbs:
             self.assertTrue(self.engset(0, verb, '--help')[0].startswith(f'Usage: engset {verb} '), verb)
 
@@ -101,13 +101,14 @@ class Node(InFolder):
 
     def test_each_verb_has_its_number_of_operands(self) -> None:
         for verb, least, most in (('status', 1, 1), ('load', 2, 2), ('upgrade', 2, 2), ('promote', 1, 2), ('rollback', 1, 2),
-                                  ('purge', 1, 2), ('run', 1, 1), ('admit', 2, 2)):
+                                  ('purge', 1, 2), ('reload', 1, 1), ('run', 1, 1), ('admit', 2, 2)):
             self.refuses(verb + ' a' * (least - 1), f'{verb} needs ')
             self.refuses(verb + ' a' * most + ' more', "'more' is one argument too many")
 
     def test_each_verb_has_its_own_options(self) -> None:
         change = ' all dry-run restart-children verbose json extra timeout skip-busy unchecked'
         for verb, own in (('status', ' all json'), ('load', ''), ('promote', ' all unchecked'), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
+                          ('reload', ' all dry-run json timeout'),
                           ('upgrade', change.replace('verbose', 'accept-loss verbose') + ' again restart reload-config canary proxy steps step-seconds step-calls'
                            ' max-error-percent key random idle-seconds sticky-cookie sticky-header'),
                           ('run', ' peer peers-dns no-cluster keep-pid notify version operator trial-seconds trial-reductions insecure-files auto-purge hibernate-seconds set set-env set-secret config')):

@@ -89,8 +89,10 @@ class Services(Cluster):
 
     def test_the_doctor_names_the_problem_of_a_service(self):
         self.build(1, 'member.c')
-        self.begin('--set', 'app.node=[mistyped]', names='a')
-        self.await_finding('a', 'The service shop .* Its problem: .*nodes')
+        self.begin(*LISTED, names='ab')
+        self.lease_ms += 1
+        self.launch('c')
+        self.await_finding('a', 'The service shop .* Its problem: .*different node list or lease')
         self.await_text(r'engset_service_problem\{service="shop"\} 1\n', 'metrics', 'a')
 
     def test_a_service_of_one_node_is_ready_and_cannot_be_drained(self):
@@ -110,7 +112,7 @@ class Services(Cluster):
 
     def test_the_list_of_nodes_shows_no_value_of_a_setting(self):
         self.build(1, 'member.c')
-        self.begin('--set', 'app.database=<<"postgresql://me:secret@/bank">>', '--set=app.password=secret', names='a')
+        self.begin('--set', 'app.database=<<"postgresql://me:secret@/bank">>', '--set=app.password=secret', '--set=app.nodes=[]', names='a')
         line = re.search(rf'^  {self.nodes["a"].pid} .*', self.engset('services', status=2), re.M)[0]
         self.assertIn('--set app.database=...', line)
         self.assertNotIn('secret', line)

@@ -46,9 +46,11 @@ class Settings(unittest.TestCase):
         self.assertEqual(self.written('--set', 'shop.database=./none'), ['none'])
         self.assertNotIn('shop.database', self.log)
 
-    def test_a_name_that_looks_like_a_variable_or_a_server_gets_a_warning(self):
+    def test_a_name_that_looks_like_a_variable_or_a_server_opens_only_an_existing_file(self):
         for name, warning in ('${DATABASE_URL}', 'looks like a variable'), ('127.0.0.1', 'looks like the address'):
-            self.assertEqual(self.written(SHOP_DATABASE=name), [name])
+            self.assertEqual(self.written(status=1, SHOP_DATABASE=name), [])
+            self.assertIn(warning, self.log)
+            self.assertEqual(self.written(existing=[name], SHOP_DATABASE=name), [name])
             self.assertIn(f'"{name}" {warning}', self.log)
 
     def test_the_log_names_the_file(self):
@@ -56,8 +58,8 @@ class Settings(unittest.TestCase):
         self.assertRegex(self.log, r'orders uses the SQLite file /\S+/data\.db')
         self.assertNotIn('looks like', self.log)
 
-    def test_a_misspelt_key_gets_a_warning(self):
-        self.assertEqual(self.written('--set', 'shop.databse=sesame.db'), ['default.db'])
+    def test_a_misspelt_key_fails_the_start(self):
+        self.assertEqual(self.written('--set', 'shop.databse=sesame.db', status=1), [])
         self.assertIn('shop.databse: did you mean shop.database?', self.log)
         self.assertNotIn('sesame', self.log)
 

@@ -41,7 +41,7 @@ static void play_with_variables(void (*body)(void))
 
 STORY_WITH(two_applications_read_the_environment_with_their_own_defaults, 1, "", play_with_variables)
 {
-    esi_settings_read(&site_application, (es_args){0, NULL});
+    esi_settings_read(&site_application, (es_args){0, NULL}, false);
     EXPECT_TEXT(es_setting_text("site", "pid_file"), "/missing/pid");
     EXPECT_TEXT(es_setting_text("mail", "log_file"), "/missing/log");
     EXPECT_INT(es_setting_int("site", "port", 0, 1000), 80);

@@ -226,6 +226,13 @@ SWEEP(es_application_run, OUTSIDE)
     EXPECT(es_application_run(&brief_application, none, &options) == 0);
 }
 
+SWEEP(esi_application_main, OUTSIDE)
+{
+    es_args none = {0, NULL};
+    EXPECT(TRY(esi_application_main(&brief_application, none)) == 0 || !had_memory());
+    EXPECT(esi_application_main(&brief_application, none) == 0);
+}
+
 int main(int argc, char **argv)
 {
     return sweep_all(argc, argv);

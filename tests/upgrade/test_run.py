@@ -58,8 +58,8 @@ class Run(Node):
         self.assertRegex(error, r'"a\\.*b@127.0.0.1" is not a name')
         self.assertTrue(error.replace('\n', '').isprintable(), repr(error))
 
-    def test_a_listener_warns_of_its_misspelt_key(self) -> None:
-        self.assertIn('shop.lisen: did you mean shop.listen?', self.runs_alone('--no-cluster', '--set', 'shop.lisen=0'))
+    def test_a_listener_does_not_start_with_a_misspelt_key(self) -> None:
+        self.assertIn('shop.lisen: did you mean shop.listen?', self.refuses('--no-cluster', '--set', 'shop.lisen=0'))
 
     def test_without_a_cookie_it_joins_no_cluster_and_says_so(self) -> None:
         self.env.pop('XDG_CONFIG_HOME', None)

@@ -48,9 +48,15 @@ class Settings(unittest.TestCase):
 
     def test_a_value_may_follow_an_equals_sign(self) -> None:
         self.assertEqual(self.read('--config=' + saved('#{shop => #{name => 1}}')), b'1')
-        self.assertEqual(self.read('--set=shop.name=1', '--set=shop.name=2', '--settle=3', '--configure'), b'2')
+        self.assertEqual(self.read('--set=shop.name=1', '--set=shop.name=2'), b'2')
         for option in '--set=', '--config=':
             self.assertIn(b'is missing', self.read(option, 'shop.name=1', status=1))
+
+    def test_an_unknown_argument_is_an_error_unless_the_program_has_its_own_main(self) -> None:
+        for argument, shown in ('--confg', '--confg'), ('--settle=sesame', '--settle...'), ('shop.config', 'shop.config'), ('x://u:sesame@h', 'x...'):
+            self.assertIn(f"unknown argument '{shown}': use --config FILE".encode(), self.read('--set', 'shop.name=1', argument, status=1))
+        own = compiled('setting.c', '-DHAS_OWN_MAIN', package='engset')
+        self.assertEqual(os_process.run(own, '--confg', '--set', 'shop.name=1', 'file', '--settle=3', input='').stdout, '1')
 
     def test_names_may_have_blanks_and_quotes_around_them(self) -> None:
         for text in 'shop.name = 1', ' shop . name\t=1 ', "'shop'.'name'=1", 'shop.name\u00a0=\u00a01':
@@ -66,12 +72,12 @@ class Settings(unittest.TestCase):
                                (r'<<"\xfcü\377", 252, "\"">>', b'\xfc\xc3\xbc\xff\xfc"'), ('{<<"a">>, "東"}', b'{<<"a">>,[26481]}')):
             self.assertEqual((self.value(text), self.read('--set', 'shop.name=' + text)), (expected, expected))
 
-    def test_a_file_may_have_no_settings(self) -> None:
+    def test_a_file_without_a_term_is_an_error(self) -> None:
         for text in '', '\n', '\ufeff% #{shop => #{name => 1}}\r\n%':
+            self.assertIn(b'a=b.config: the file is empty, or has only comments', self.read('--config', saved(text), status=1))
+        for text in '#{}', '[].':
             self.assertEqual(self.read('--config', saved(text)), b'default')
-            self.assertEqual(b'the file is empty' in self.stderr, not text)
-            self.assertIn(b'changes no setting', self.stderr)
-        self.read('--config', saved('%{shop: %{name: 1}}'))
+        self.read('--config', saved('%{shop: %{name: 1}}'), status=1)
         self.assertIn(b'a map begins with #{', self.stderr)
 
     def test_a_text_needs_no_quotes(self) -> None:
@@ -91,8 +97,10 @@ class Settings(unittest.TestCase):
     def test_a_variable_sets_its_key(self) -> None:
         for text, value in ('16#ff', '255'), ('[a]', '[a]'), ('h:80', 'h:80'), ('a%20b', 'a%20b'), ('host.', 'host.'), ('', 'default'):
             self.assertEqual(self.read(SHOP_NAME=text), value.encode())
-            self.assertEqual(self.read('--set-env', 'shop.name=OTHER', OTHER=text), value.encode())
-            self.assertEqual(b'OTHER has no value' in self.stderr, not text)
+            if text:
+                self.assertEqual(self.read('--set-env', 'shop.name=OTHER', OTHER=text), value.encode())
+        for variables in {}, {'OTHER': ''}:
+            self.assertIn(b'shop.name: the variable OTHER is not set', self.read('--set-env', 'shop.name=OTHER', status=1, **variables))
         self.assertEqual(self.read('--set', 'shop.name=2', SHOP_NAME='1'), b'2')
         self.assertEqual(self.read(SHOPNAME='1', SHOP_='1', shop_name='1', SHOP_LOG_FILE='/missing'), b'default')
         self.assertIn(b'without $', self.read('--set-env', 'shop.name=$OTHER', status=1))

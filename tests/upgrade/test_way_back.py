@@ -314,7 +314,7 @@ class Reload(Case):
         self.assertEqual(self.values()[0], 'a')
 
     def test_a_rejection_changes_nothing(self):
-        self.assertIn('New settings come with a new version', self.do('upgrade', 1, '--reload-config', status=1))
+        self.assertIn('use engset reload', self.do('upgrade', 1, '--reload-config', status=1))
         for settings, token, cause in ('key => ', 'x', 'line 1'), ('key => "a"', '', 'token'), ('gone => "new"', 'x', 'no key'):
             self.write(settings, token)
             self.assertIn(cause, self.do('upgrade', 2, '--reload-config', status=1))
@@ -325,28 +325,19 @@ class Reload(Case):
         self.restart()
         self.assertIn('without --config', self.do('upgrade', 2, '--reload-config', status=1))
 
-    def test_a_file_may_stay_empty_but_not_become_so(self):
+    def test_an_empty_file_resets_no_setting(self):
         included = self.home / 'more.config'
-        included.write_text('')
+        included.write_text('#{app => #{gone => "more"}}')
         (self.home / 'config').write_text('[{app, [{key, "a"}]}, "more"].')
         self.kill()
-        self.start('--config', self.home / 'config', '--config', included)
-        self.do('upgrade', 2, '--reload-config')
-        self.do('promote')
-        included.write_text('#{app => #{gone => "more"}}')
-        self.do('upgrade', 3, '--reload-config')
-        for text in '', '\ufeff \r\n':
+        self.start('--config', self.home / 'config')
+        for text in '', '\ufeff \r\n', '% nothing':
             included.write_text(text)
-            self.assertIn('more.config: the file has become empty', self.do('upgrade', 4, '--reload-config', status=1))
+            for option in '--reload-config', '--restart':
+                self.assertIn('more.config: the file is empty', self.do('upgrade', 2, option, status=1))
         self.assertEqual(self.values()[3], 'more')
-        for text, warning in ('#{}', ''), ('% nothing', 'gives no setting a value'):
-            included.write_text(text)
-            self.assertRegex(self.do('upgrade', 4, '--reload-config', '--dry-run'), f'(?s){warning}.*the setting gone changes')
-        included.write_text('')
-        self.do('rollback')
-        self.do('upgrade', 4, '--reload-config', '--dry-run')
-        (self.home / 'config').write_text('')
-        self.assertIn('/config: the file has become empty', self.do('upgrade', 4, '--reload-config', status=1))
+        included.write_text('#{}')
+        self.assertIn('the setting gone changes', self.do('upgrade', 2, '--reload-config'))
 
     def test_a_secret_that_is_read_again_stays_secret(self):
         self.version(5, till(code='return es_reply(es_setting_int("app", "pin", 0, 1));'))

@@ -16,6 +16,7 @@ COMMON = {
 # Not for the template elixir, whose VM starts the node.
 SERVICE = {
     '.dockerignore': ['common/dockerignore'],
+    'my_app.config': ['common/my_app.config'],
     'my_app.service': ['common/my_app.service'],
 }
 SERVER_SOURCES = COMMON | {

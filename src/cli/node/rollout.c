@@ -245,13 +245,40 @@ static es_err rollout_each(void)
                   : ES_OK;
 }
 
+static es_err rollout_reload(void)
+{
+    es_release_command check = given;
+    check.dry_run = true;
+    for (struct esi_cluster_member *member = members.all; member < members.all + members.count; member++) {
+        if (member->is_lost)
+            return es_fail(ES_ECLOSED, "%s does not answer, so no node was reloaded", member->name);
+        if (member_command(member, check) != ES_OK)
+            return es_fail(ES_EINVAL, "%s has failed the check, so no node was reloaded", member->name);
+    }
+    for (int i = 0; i < members.count && !given.dry_run; i++) {
+        if (member_command(&members.all[i], given) != ES_OK)
+            return es_fail(
+                ES_EINVAL,
+                "%s has failed, after %d of %d nodes were reloaded: fix the cause, and repeat the command",
+                members.all[i].name, i, members.count);
+    }
+    return ES_OK;
+}
+
+static es_err rollout_command(void)
+{
+    if (given.verb == ES_RELEASE_UPGRADE)
+        return rollout_upgrade();
+    return given.verb == ES_RELEASE_RELOAD ? rollout_reload() : rollout_each();
+}
+
 static void rollout_main(void)
 {
     es_err error = esi_members_find(&given, &members);
     if (error == ES_OK && given.verb == ES_RELEASE_PROMOTE)
         error = rollout_check_promotion();
     if (error == ES_OK)
-        error = given.verb == ES_RELEASE_UPGRADE ? rollout_upgrade() : rollout_each();
+        error = rollout_command();
     snprintf(failure, sizeof failure, "%s", error == ES_OK ? "" : es_last_detail());
     if (error == ES_OK || !members.all[0].was_asked)
         return;
@@ -291,7 +318,7 @@ es_err esi_rollout_run(const es_release_command *command)
     const es_err error = esi_interrupt_run(rollout_main);
     if (error != ES_OK)
         return error;
-    if (members.count > 0)
+    if (members.count > 0 && given.verb != ES_RELEASE_RELOAD)
         rollout_report();
     return failure[0] ? es_fail(ES_ECLOSED, "%s", failure) : ES_OK;
 }

@@ -13,7 +13,8 @@
     X(ES_RELEASE_UPGRADE, upgrade)   \
     X(ES_RELEASE_PROMOTE, promote)   \
     X(ES_RELEASE_ROLLBACK, rollback) \
-    X(ES_RELEASE_PURGE, purge)
+    X(ES_RELEASE_PURGE, purge)       \
+    X(ES_RELEASE_RELOAD, reload)
 
 #define ESI_COMMAND_DECLARE(verb, name) es_err esi_command_##name(const struct esi_release_request *request);
 ESI_COMMANDS(ESI_COMMAND_DECLARE)

@@ -397,7 +397,6 @@ __attribute__((constructor(150))) static void open_register(void)
     static struct esi_node_hooks hooks = {.without_processes = open_node_stops};
     esi_node_hooks_add(&hooks);
     esi_stop_begins_hook = open_stop_begins;
-    esi_behaviour_hooks.safe_point = esi_member_safe_point;
     esi_timeout_hook = esi_release_timed_out;
     esi_left_locks_is_current_hook = esi_version_is_current;
     esi_code_hooks.crashed = open_process_crashed;

@@ -1,4 +1,4 @@
-/* settings.c - chooses the version whose defaults a process reads, and records those that an init has read. */
+/* settings.c - chooses the version whose defaults a process reads, and records who has read which. */
 #include "upgrade/plan/settings.h"
 
 #include <engset/link.h>
@@ -7,6 +7,8 @@
 #include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/application.h"
+#include "supervise/reconfigure.h"
+#include "supervise/setting_reads.h"
 #include "supervise/snapshot.h"
 #include "upgrade/plan/rules.h"
 #include "upgrade/plan/started.h"
@@ -19,10 +21,16 @@ void esi_settings_set_next(const struct esi_version *version)
     next_version = version;
 }
 
+static const struct esi_version *settings_version_of_caller(void)
+{
+    return esi_current_process()->defers_frees ? next_version : esi_version_of_caller();
+}
+
 static const es_application *settings_find_next(const char *name)
 {
-    const struct esi_version *version =
-        esi_current_process()->defers_frees ? next_version : esi_version_of_caller();
+    if (esi_reconfigure_is_preview())
+        return esi_application_find(name);
+    const struct esi_version *version = settings_version_of_caller();
     return version && version != esi_version_current ? esi_version_application(version, name) : NULL;
 }
 
@@ -76,6 +84,40 @@ static void settings_note_default(const char *name, es_atom key, es_term value)
         es_exit(es_am_system_limit);
 }
 
+static enum esi_read_time settings_time_of_read(const struct esi_gen *gen)
+{
+    const struct esi_process *self = esi_current_process();
+    if (!gen) {
+        const bool is_setup = self->id == esi_version_deputy ||
+                              esi_application_is_starter((const void *)(uintptr_t)self->function);
+        return is_setup ? ESI_READ_IN_SETUP : ESI_READ_LATER;
+    }
+    if (gen->kind->has_handlers) /* the first .configure of an event handler cannot be told from its init */
+        return ESI_READ_LATER;
+    /* A process that prepares an upgrade runs a conversion, or the init of a supervisor. */
+    return gen->at == ESI_AT_INIT || self->defers_frees || (self->flags & ESI_FLAG_DECIDES) ? ESI_READ_IN_INIT
+                                                                                            : ESI_READ_LATER;
+}
+
+static void settings_note_read(const char *name, es_atom key, struct esi_setting_rule rule)
+{
+    const struct esi_version *current = esi_version_current,
+                             *version = settings_version_of_caller() ?: current;
+    const struct esi_gen *gen = esi_gen_self();
+    if (!current)
+        return;
+    const struct esi_setting_read read = {
+        .application = {esi_value_of_name(name)},
+        .key = key,
+        .behaviour = {gen ? esi_value_of_name(gen->behaviour->name) : 0},
+        .time = rule.type == ESI_SETTING_OF_LIBRARY ? ESI_READ_BY_LIBRARY : settings_time_of_read(gen),
+        .process = es_self(),
+        .rules = {{version->atom, rule}},
+    };
+    if (esi_setting_reads_add(&read, current->atom) != ES_OK)
+        es_exit(es_am_system_limit);
+}
+
 static bool settings_is_current(uintptr_t start)
 {
     const struct esi_version *current = esi_version_current;
@@ -84,6 +126,7 @@ static bool settings_is_current(uintptr_t start)
 
 void esi_settings_register(void)
 {
-    esi_setting_hooks = (struct esi_setting_hooks){settings_find_next, settings_find_own,
-                                                   settings_note_default, settings_is_current};
+    esi_setting_hooks =
+        (struct esi_setting_hooks){settings_find_next, settings_find_own, settings_note_default,
+                                   settings_note_read, settings_is_current};
 }

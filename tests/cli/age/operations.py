@@ -88,6 +88,8 @@ def reload_settings(shop, count):
     for number in range(count):
         shop.configure(number)
         upgrade(shop, 1, '--reload-config')
+        shop.configure(count + number)
+        shop.engset('reload', NAME)
         shop.engset('call', NAME, 'listener', 'reload')
 
 

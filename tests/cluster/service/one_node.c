@@ -6,8 +6,8 @@
 #include "proc/process/kin.h"
 #include "quiet.h"
 
-ES_ATOMS(tester, store, copy, nodes, lease_ms, number_folder, bad_service, broken, outer, status, drain,
-         problem);
+ES_ATOMS(database, tester, store, copy, nodes, lease_ms, number_folder, bad_service, broken, outer, status,
+         drain, problem);
 ES_ATOM(guard, "service/subtree/guard");
 ES_ATOM(namesake, "service/not_one");
 ES_ATOM(child_guard, "service/child/guard");
@@ -348,7 +348,7 @@ static void count_warnings(int level, const char *line, size_t length)
     warnings += strstr(line, "outer.nodes is not set") != NULL;
 }
 
-SIMULATED_STORY(a_node_with_a_name_warns_once_if_the_list_is_not_set, "")
+SIMULATED_STORY(a_node_that_gets_a_name_later_warns_once_if_the_list_is_not_set, "")
 {
     es_literal is_well = ES_TUPLE(es_am_ok, ES_MAP(nodes, ES_NIL, problem, es_am_undefined));
     begin();
@@ -368,6 +368,30 @@ SIMULATED_STORY(a_node_with_a_name_warns_once_if_the_list_is_not_set, "")
     esi_log_set_sink(quiet_line);
     EXPECT(es_match(es_call(service, status, 1000), is_well));
     EXPECT_EQUAL(es_tuple_get(es_call(service, ES_TUPLE(drain, es_am_true), 1000), 0), es_am_error);
+}
+
+static void expect_start_needs_nodes(void)
+{
+    char text[400];
+    es_pid service;
+    es_term reason = es_none();
+    EXPECT(es_try_start(NULL, &child, 0, &service, &reason) != ES_OK);
+    es_print(text, sizeof text, reason);
+    EXPECT(strstr(text, "nodes => []"));
+}
+
+SIMULATED_STORY(without_the_list_it_does_not_start_where_a_second_node_is_plausible, "")
+{
+    begin();
+    set(database, "\"shop.db\"");
+    stop(es_start(&child, 0));
+    set(database, "\"postgresql://shop@127.0.0.1/shop\"");
+    expect_start_needs_nodes();
+    set(database, "undefined");
+    EXPECT_INT(es_node_join("a@127.0.0.1", &(es_join_options){.cookie = "secret"}), ES_OK);
+    expect_start_needs_nodes();
+    set(nodes, "[]");
+    stop(es_start(&child, 0));
 }
 
 SIMULATED_STORY(a_listed_node_has_each_number_in_its_file_before_it_uses_it, "")

@@ -141,36 +141,42 @@ static char warning[400];
 static void keep_warning(int level, const char *line, size_t length)
 {
     (void)level;
-    if (strstr(line, "did you mean") || strstr(line, "do not use"))
+    if (strstr(line, "do not use"))
         snprintf(warning, sizeof warning, "%.*s", (int)length, line);
 }
 
-static const char *warning_for(const char *key)
+/* Returns why the service does not start with that key, or "". */
+static const char *error_for(const char *key)
 {
     es_atom atom;
     es_must(es_atom_make(key, strlen(key), &atom));
     warning[0] = 0;
     es_application_set_env("bank", atom, "sesame");
-    es_stop_process(es_start(&stored, 0), es_am_normal, ES_INFINITY);
+    es_pid service;
+    es_term reason;
+    if (es_try_start(NULL, &stored, 0, &service, &reason) == ES_OK)
+        es_stop_process(service, es_am_normal, ES_INFINITY);
+    else
+        es_print(warning, sizeof warning, reason);
     es_application_unload("bank");
     es_sleep(1000);
     EXPECT(!strstr(warning, "sesame"));
     return warning;
 }
 
-SIMULATED_STORY(a_mistyped_key_gets_a_warning_without_its_value, "")
+SIMULATED_STORY(a_mistyped_key_fails_the_start_without_showing_its_value, "")
 {
     esi_log_set_sink(keep_warning);
-    EXPECT(strstr(warning_for("databse"), "bank.databse: did you mean bank.database?"));
-    EXPECT(strstr(warning_for("databases"), "bank.database?"));
-    EXPECT(strstr(warning_for("lease"), "bank.lease_ms?"));
-    EXPECT(strstr(warning_for("lease-ms"), "bank.lease_ms?"));
-    EXPECT(strstr(warning_for("nodse"), "bank.nodes?"));
-    EXPECT_TEXT(warning_for("data"), "");
+    EXPECT(strstr(error_for("databse"), "bank.databse: did you mean bank.database?"));
+    EXPECT(strstr(error_for("databases"), "bank.database?"));
+    EXPECT(strstr(error_for("lease"), "bank.lease_ms?"));
+    EXPECT(strstr(error_for("lease-ms"), "bank.lease_ms?"));
+    EXPECT(strstr(error_for("nodse"), "bank.nodes?"));
+    EXPECT_TEXT(error_for("data"), "");
     es_application_set_env("bank", nodes, es_am_undefined);
-    EXPECT_TEXT(warning_for("nodse"), "");
+    EXPECT_TEXT(error_for("nodse"), "");
     es_application_set_env("bank", database, "bank.db");
-    EXPECT_TEXT(warning_for("databases"), "");
+    EXPECT_TEXT(error_for("databases"), "");
     es_application_set_env("bank", database, "bank.db");
     es_start(&unstored, 0);
     es_sleep(1000);

@@ -23,7 +23,7 @@ static es_answer counter_init(counter_state *self, es_term args)
     return es_ok();
 }
 
-/* Runs after init, and after each upgrade or rollback. */
+/* Runs after init, and after each upgrade, rollback or reload. */
 static void counter_configure(counter_state *self)
 {
     self->limit = counter_read_limit();

@@ -1,0 +1,28 @@
+/* supervise/reconfigure.h - has a behaviour run its .configure between two messages. The request is no message, so it
+ * passes a full mailbox, and no es_receive of the program can take it.
+ *
+ * Call from: one process at a time, unless noted. That process may exit at any point. */
+#ifndef SUPERVISE_RECONFIGURE_H
+#define SUPERVISE_RECONFIGURE_H
+
+#include <engset/proc.h>
+
+struct esi_process;
+
+/* `pid` runs .configure before its next message. Waits only for memory. */
+void esi_reconfigure(es_pid pid);
+
+/* The same as a preview: that callback alone sees the staged settings, and the caller waits for it. ES_OK also if the
+ * process has exited before. ES_EINVAL: it has crashed in the callback. ES_ETIMEOUT. */
+es_err esi_reconfigure_preview(es_pid pid, int64_t timeout_ms);
+
+/* Ends the preview of a caller that has exited, and frees the requests to processes that have exited. */
+void esi_reconfigure_reset(void);
+
+/* Does the caller run the callback of a preview? Any process. */
+bool esi_reconfigure_is_preview(void);
+
+/* Serves a request to `self`. As esi_behaviour_hooks.safe_point, and in the runtime. */
+bool esi_reconfigure_safe_point(struct esi_process *self);
+
+#endif

@@ -1,0 +1,173 @@
+/* reloaded.c - a version for test_reload.py, which reads its settings in each possible way. */
+#include <engset.h>
+#include <unistd.h>
+#ifdef HAS_LIBRARIES
+#include <engset/http.h>
+#include <engset/sql.h>
+#endif
+
+ES_ATOMS(get, lazy, mode, poison, hang, hold, spawn, count, refresh, later);
+
+#ifndef LIMIT_MAX
+#define LIMIT_MAX 100
+#endif
+
+static int64_t limit_read(void)
+{
+    return es_setting_int("app", "limit", 1, LIMIT_MAX);
+}
+
+static bool mode_is(es_atom expected)
+{
+    es_term value;
+    return es_application_env("app", mode, &value) == ES_OK && es_is(value, expected);
+}
+
+/* Tells the test that the caller waits, until the test removes the file. */
+static void file_hold(void)
+{
+    es_must(es_file_write_all("held", es_bytes("", 0)));
+    while (access("held", F_OK) == 0)
+        es_sleep(5);
+}
+
+typedef struct {
+    int64_t limit, later_limit, count;
+    es_pid crowd[200];
+    bool is_fragile;
+} till_state;
+
+static es_answer till_init(till_state *self, es_term args)
+{
+    self->is_fragile = es_is(args, es_am_true);
+    es_setting_int("app", "size", 1, 100);
+    limit_read();
+    return es_ok();
+}
+
+static void till_configure(till_state *self)
+{
+    self->limit = limit_read();
+    es_must(es_send(es_self(), refresh));
+    if (self->is_fragile && mode_is(poison))
+        es_exit(poison);
+    if (self->is_fragile && mode_is(hang))
+        file_hold();
+}
+
+static es_answer till_info(till_state *self, es_term message)
+{
+    if (!es_is(message, refresh))
+        return es_unknown(message);
+    self->later_limit = limit_read();
+    return es_noreply();
+}
+
+extern const es_behaviour till;
+
+static es_answer till_call(till_state *self, es_term request, es_from from)
+{
+    if (es_is(request, count))
+        return es_reply(++self->count);
+    if (es_is(request, later))
+        return es_reply(self->later_limit);
+    if (es_is(request, lazy))
+        return es_reply(
+            ES_TUPLE(limit_read(), es_setting_text("app", "token"), es_setting_bool("app", "is_open")));
+    if (es_is(request, hold))
+        file_hold();
+    if (!es_is(request, spawn))
+        return es_reply(self->limit);
+    int64_t sum = 0;
+    for (size_t i = 0; i < sizeof self->crowd / sizeof *self->crowd; i++) {
+        int64_t limit;
+        if (es_pid_is_none(self->crowd[i]))
+            self->crowd[i] = es_start(&till, es_am_false);
+        es_must(es_try_ask(self->crowd[i], get, ES_INFINITY, &limit));
+        sum += limit;
+    }
+    return es_reply(sum);
+}
+ES_SERVER(till, till_state, .init = till_init, .configure = till_configure, .call = till_call,
+          .info = till_info);
+
+static es_answer idler_call(int *self, es_term request, es_from from)
+{
+    file_hold();
+    return es_reply(es_am_ok);
+}
+ES_SERVER(idler, int, .call = idler_call);
+
+static void limit_configure(int64_t *self)
+{
+    *self = limit_read();
+}
+
+static es_step door_open(int64_t *self, const es_event *event)
+{
+    es_must(es_reply_to(event->from, *self));
+    return es_keep_state();
+}
+ES_STATEM(door, int64_t, .states = ES_STATES(door_open), .configure = limit_configure);
+
+static void watcher_configure(int64_t *self)
+{
+    es_log(ES_LOG_NOTICE, "the event handler has %lld", (long long)limit_read());
+}
+ES_EVENT_HANDLER(watcher, int64_t, .configure = watcher_configure);
+
+static es_err watcher_add(void)
+{
+    es_setting_int("app", "phase", 1, 100);
+    return es_event_add(es_event_start(ES_WITH(.name = "events")), ES_HANDLER(watcher), es_nil(), NULL);
+}
+
+static es_err app_setup(void)
+{
+    es_setting_int("app", "seed", 1, 100);
+    limit_read();
+    return ES_OK;
+}
+
+#ifdef HAS_LIBRARIES
+static void page_post(es_http *request)
+{
+    es_bin body;
+    if (es_http_try_body(request, &body) == ES_OK)
+        es_http_respond(request, 200, NULL, "");
+}
+ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .setting = "listen"}, .reads_settings = true,
+        ES_ROUTES({"POST /", page_post}));
+ES_SQL(orders, .setting = "database");
+ES_SERVICE(single, ES_START(idler), .settings = "app");
+#define MORE                                                          \
+    {.id = "web", ES_START(web)}, {.id = "orders", ES_START(orders)}, \
+    {                                                                 \
+        .id = "single", ES_START(single)                              \
+    }
+#elif defined HAS_ENTITIES
+typedef struct {
+    int64_t balance;
+} account;
+ES_STRUCT(account, balance);
+ES_SERVER(account_server, account, .state = ES_STATE(account));
+ES_ENTITIES(accounts, .server = &account_server, .stored_version = 1, .settings = "app");
+#define MORE                                 \
+    {                                        \
+        .id = "accounts", ES_START(accounts) \
+    }
+#else
+#define MORE
+#endif
+
+/* A second restart stops the node. */
+ES_SUPERVISOR(root, .intensity = 1, .period_s = 3600,
+              ES_CHILDREN({.id = "till", ES_START(till, .name = "till")},
+                          {.id = "fragile", ES_START(till, .name = "fragile", .args = "true")},
+                          {.id = "fragile2", ES_START(till, .name = "fragile2", .args = "true")},
+                          {.id = "idler", ES_START(idler, .name = "idler")},
+                          {.id = "door", ES_START(door, .name = "door")}, MORE));
+ES_APPLICATION(app, .version = VERSION, .supervisor = &root, .setup = app_setup, .reads_environment = true,
+               ES_PHASES({"watch", watcher_add}),
+               .env = "#{limit => 1, size => 1, seed => 1, phase => 1, is_open => true, database => "
+                      "\"a.db\", listens => 1}");
