@@ -6,7 +6,7 @@
 #include <engset/sql.h>
 #endif
 
-ES_ATOMS(get, lazy, mode, poison, hang, hold, spawn, count, refresh, later);
+ES_ATOMS(get, lazy, mode, poison, hang, hold, spawn, count, refresh, later, entity);
 
 #ifndef LIMIT_MAX
 #define LIMIT_MAX 100
@@ -69,6 +69,8 @@ static es_answer till_call(till_state *self, es_term request, es_from from)
 {
     if (es_is(request, count))
         return es_reply(++self->count);
+    if (es_is(request, entity))
+        return es_reply(es_call(ES_ENTITY("accounts", 1), get, ES_INFINITY));
     if (es_is(request, later))
         return es_reply(self->later_limit);
     if (es_is(request, lazy))
@@ -150,7 +152,18 @@ typedef struct {
     int64_t balance;
 } account;
 ES_STRUCT(account, balance);
-ES_SERVER(account_server, account, .state = ES_STATE(account));
+
+static void account_configure(account *self)
+{
+    self->balance = limit_read();
+}
+
+static es_answer account_call(account *self, es_term request, es_from from)
+{
+    return es_reply(self->balance);
+}
+ES_SERVER(account_server, account, .configure = account_configure, .call = account_call,
+          .state = ES_STATE(account));
 ES_ENTITIES(accounts, .server = &account_server, .stored_version = 1, .settings = "app");
 #define MORE                                 \
     {                                        \
@@ -160,8 +173,14 @@ ES_ENTITIES(accounts, .server = &account_server, .stored_version = 1, .settings 
 #define MORE
 #endif
 
+static es_answer root_init(es_supervisor_spec *spec, es_term args)
+{
+    es_setting_int("app", "width", 1, 100);
+    return es_ok();
+}
+
 /* A second restart stops the node. */
-ES_SUPERVISOR(root, .intensity = 1, .period_s = 3600,
+ES_SUPERVISOR(root, .init = root_init, .intensity = 1, .period_s = 3600,
               ES_CHILDREN({.id = "till", ES_START(till, .name = "till")},
                           {.id = "fragile", ES_START(till, .name = "fragile", .args = "true")},
                           {.id = "fragile2", ES_START(till, .name = "fragile2", .args = "true")},
@@ -169,5 +188,6 @@ ES_SUPERVISOR(root, .intensity = 1, .period_s = 3600,
                           {.id = "door", ES_START(door, .name = "door")}, MORE));
 ES_APPLICATION(app, .version = VERSION, .supervisor = &root, .setup = app_setup, .reads_environment = true,
                ES_PHASES({"watch", watcher_add}),
-               .env = "#{limit => 1, size => 1, seed => 1, phase => 1, is_open => true, database => "
-                      "\"a.db\", listens => 1}");
+               .env =
+                   "#{limit => 1, size => 1, seed => 1, phase => 1, width => 1, is_open => true, database => "
+                   "\"a.db\", listens => 1}");

@@ -89,9 +89,9 @@ class Values(Case):
 
     def test_it_names_the_keys_that_were_read_only_once(self):
         self.begin()
-        said = self.reload('limit => 7, size => 2, seed => 2, phase => 2')
+        said = self.reload('limit => 7, size => 2, seed => 2, phase => 2, width => 2')
         self.assertEqual(dict(re.findall(r'the setting (\w+) needs a restart to reach (.*?),', said)),
-                         {'size': 'the init of till', 'seed': '.setup', 'phase': '.setup'})
+                         {'size': 'the init of till', 'seed': '.setup', 'phase': '.setup', 'width': 'the init of root'})
         self.assertEqual(self.limits(), {'7'})
 
     def test_it_names_the_keys_of_the_environment_and_of_the_command_line(self):
@@ -257,6 +257,14 @@ class Library(Case):
         (self.home / '${URL}').touch(exist_ok=False)
         self.start('--config', 'config')
         self.assertIn('! app: the setting database needs a restart', self.reload('', status=1))
+
+    def test_an_entity_stores_what_its_configure_has_changed(self):
+        self.build(1, SOURCE, '-DHAS_ENTITIES')
+        self.begin()
+        self.assertEqual(self.call('till', 'entity'), '5')
+        self.reload('limit => 7')
+        self.assertEqual(self.call('till', 'entity'), '7')
+        self.assertIn('{account,7}', self.do('entities', 'accounts'))
 
 
 main()

@@ -45,6 +45,7 @@ NOT_POLLED = {
     'upgrade': 'upgrade()',
     'rollback': 'roll_back()',
     'load': 'roll_back()',
+    'reload': 'reload_settings()',
     'kill': 'restart_children()',
     'run': 'reconnect_peer()',
     'stop': 'the node exits',

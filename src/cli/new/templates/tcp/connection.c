@@ -57,7 +57,7 @@ static es_answer connection_packet(connection *self, es_bin packet)
     return es_with_timeout(es_ok(), IDLE_MS);
 }
 
-/* Runs after init, and after each upgrade or rollback. */
+/* Runs after init, and after each upgrade, rollback or reload. */
 static void connection_configure(connection *self)
 {
     self->limit = counter_read_limit();
