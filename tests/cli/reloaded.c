@@ -112,6 +112,20 @@ static es_step door_open(int64_t *self, const es_event *event)
 }
 ES_STATEM(door, int64_t, .states = ES_STATES(door_open), .configure = limit_configure);
 
+static void session_configure(int64_t *self)
+{
+    es_connection_write(limit_read() == 7 ? "seven\n" : "other\n");
+}
+
+static es_answer session_line(int64_t *self, es_bin line)
+{
+    es_connection_write("echo\n");
+    return es_ok();
+}
+ES_SERVER(session, int64_t, .configure = session_configure, .framing = ES_PACKET_LINE,
+          .packet = session_line);
+ES_LISTENER(gate, .server = &session, .address = "127.0.0.1:0", .setting = "gate", .batches_output = true);
+
 static void watcher_configure(int64_t *self)
 {
     es_log(ES_LOG_NOTICE, "the event handler has %lld", (long long)limit_read());
@@ -184,7 +198,7 @@ ES_SUPERVISOR(root, .init = root_init, .intensity = 1, .period_s = 3600,
               ES_CHILDREN({.id = "till", ES_START(till, .name = "till")},
                           {.id = "fragile", ES_START(till, .name = "fragile", .args = "true")},
                           {.id = "fragile2", ES_START(till, .name = "fragile2", .args = "true")},
-                          {.id = "idler", ES_START(idler, .name = "idler")},
+                          {.id = "idler", ES_START(idler, .name = "idler")}, {.id = "gate", ES_START(gate)},
                           {.id = "door", ES_START(door, .name = "door")}, MORE));
 ES_APPLICATION(app, .version = VERSION, .supervisor = &root, .setup = app_setup, .reads_environment = true,
                ES_PHASES({"watch", watcher_add}),

@@ -5,11 +5,13 @@ import json
 import pathlib
 import re
 import shutil
+import socket
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / 'upgrade'))
 from release_node import PATIENCE_S, Node, flags_of, main
+from ports import reserve_port
 
 SOURCE = str(HERE / 'reloaded.c')
 TILLS = 'till', 'fragile', 'fragile2'
@@ -123,6 +125,16 @@ class Processes(Case):
         self.assertEqual(self.call('till', 'spawn'), '1000')
         self.reload('limit => 7')
         self.assertEqual(self.call('till', 'spawn'), '1400')
+
+    def test_a_connection_stays_open_and_sends_what_its_configure_writes(self):
+        port = reserve_port()
+        self.begin('', '--set', f'app.gate={port}')
+        with socket.create_connection(('127.0.0.1', port), PATIENCE_S) as client, client.makefile() as lines:
+            self.assertEqual(lines.readline(), 'other\n')
+            self.reload('limit => 7')
+            self.assertEqual([lines.readline(), lines.readline()], ['seven\n'] * 2)
+            client.sendall(b'hello\n')
+            self.assertEqual(lines.readline(), 'echo\n')
 
     def test_only_a_busy_process_with_a_configure_fails_it(self):
         self.begin()
