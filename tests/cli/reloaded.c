@@ -93,12 +93,22 @@ static es_answer till_call(till_state *self, es_term request, es_from from)
 ES_SERVER(till, till_state, .init = till_init, .configure = till_configure, .call = till_call,
           .info = till_info);
 
+extern const es_behaviour slow;
+
+/* Both the server and the new supervisor are busy, and neither has a .configure. */
 static es_answer idler_call(int *self, es_term request, es_from from)
 {
-    file_hold();
+    es_start(&slow, 0);
     return es_reply(es_am_ok);
 }
 ES_SERVER(idler, int, .call = idler_call);
+
+static es_answer slow_init(es_supervisor_spec *spec, es_term args)
+{
+    file_hold();
+    return es_ok();
+}
+ES_SUPERVISOR(slow, .init = slow_init, ES_CHILDREN({.id = "idler", ES_START(idler)}));
 
 static void limit_configure(int64_t *self)
 {
