@@ -43,7 +43,7 @@ size_t esi_field_stride(const struct es_struct_field *field)
  *
  * Each module has a variable of ES_STRUCT(), descriptor->atom. It is 0 until the type is first used, and then
  * has the address of the library's copy. In the copy itself it is the atom of the name. Equal descriptors
- * share one copy. ES_TRANSIENT() makes no difference between them, so a copy does not have it. */
+ * share one copy. ES_TRANSIENT() and ES_ENUM() make no difference between them, so a copy has neither. */
 
 struct kept {
     struct esi_kept_struct head;
@@ -78,6 +78,7 @@ static struct kept *copy(const struct es_struct_descriptor *type, es_atom atom)
         kept->fields[i] = type->fields[i];
         kept->fields[i].name = names;
         kept->fields[i].is_transient = false;
+        kept->fields[i].enumerators = NULL;
         const struct es_struct_descriptor *nested = type->fields[i].type;
         kept->fields[i].type = nested = nested ? esi_struct_kept(nested) : NULL;
         kept->head.has_terms |=
@@ -228,6 +229,16 @@ static uint64_t read_unsigned(unsigned kind, const uint8_t *at)
         memcpy(&eight, at, sizeof eight);
         return eight;
     }
+}
+
+int64_t esi_field_integer(const struct es_struct_field *field, const void *element)
+{
+    const unsigned kind = field_kind(field);
+    if (kind == ESI_FIELD_CHAR)
+        return *(const char *)element;
+    if (kind == ESI_FIELD_BOOL)
+        return *(const uint8_t *)element;
+    return kind <= ESI_FIELD_I64 ? read_signed(kind, element) : (int64_t)read_unsigned(kind, element);
 }
 
 static double read_double(unsigned kind, const uint8_t *at)

@@ -72,6 +72,9 @@ ES_CHECKED es_err esi_struct_from_term(const struct es_struct_descriptor *type, 
 /* Returns the size of one element of an array, or of a field that is no array. */
 size_t esi_field_stride(const struct es_struct_field *field);
 
+/* Returns one element of a field of integers, converted to int64_t. */
+int64_t esi_field_integer(const struct es_struct_field *field, const void *element);
+
 /* Measure and convert one field of `object`. esi_field_to_term() writes at `*to`, which moves behind what it has
  * written, and returns "no term" if there is no memory. */
 size_t esi_field_measure(const struct es_struct_field *field, const void *object);

@@ -17,6 +17,8 @@ typedef struct {
     uint8_t bytes[60];
 } frame;
 ES_STRUCT(frame, length, bytes);
+enum { SHORT_FRAME = 1, LONG_FRAME = 60 };
+ES_ENUM(frame, length, SHORT_FRAME, LONG_FRAME);
 
 typedef struct {
     frame first, more[2];

@@ -283,8 +283,9 @@ STORY(nested_structs_are_converted_by_the_names_of_their_fields, "")
 
 TEST(test_structs_that_differ_only_in_a_nested_one_are_not_the_same)
 {
-    const struct es_struct_field a = {"x", 0, 16, ESI_FIELD_NESTED, ES_STATE(item), false, {0}},
-                                 b = {"x", 0, 16, ESI_FIELD_NESTED, ES_STATE(new_item), false, {0}};
+    const struct es_struct_field a = {"x", 0, 16, ESI_FIELD_NESTED, ES_STATE(item), false, false, NULL, {0}},
+                                 b = {"x",   0,    16, ESI_FIELD_NESTED, ES_STATE(new_item), false,
+                                      false, NULL, {0}};
     es_atom words[2] = {{0}};
     const struct es_struct_descriptor one = {"t", 16, 1, &a, &words[0]}, other = {"t", 16, 1, &b, &words[1]};
     assert_false(esi_struct_is_same(&one, &other));

@@ -449,10 +449,11 @@ TEST(test_a_struct_without_memory_for_its_bytes_keeps_none_of_them)
 
 TEST(test_structs_that_differ_in_one_property_are_not_the_same)
 {
-    static const struct es_struct_field fields[] = {{"a", 0, 4, ESI_FIELD_I32, NULL, false, {0}},
-                                                    {"b", 0, 4, ESI_FIELD_I32, NULL, false, {0}},
-                                                    {"a", 4, 4, ESI_FIELD_I32, NULL, false, {0}},
-                                                    {"a", 0, 4, ESI_FIELD_U32, NULL, false, {0}}};
+    static const struct es_struct_field fields[] = {
+        {"a", 0, 4, ESI_FIELD_I32, NULL, false, false, NULL, {0}},
+        {"b", 0, 4, ESI_FIELD_I32, NULL, false, false, NULL, {0}},
+        {"a", 4, 4, ESI_FIELD_I32, NULL, false, false, NULL, {0}},
+        {"a", 0, 4, ESI_FIELD_U32, NULL, false, false, NULL, {0}}};
     es_atom words[7] = {{0}};
     const struct es_struct_descriptor types[] = {
         {"t", 8, 1, fields, &words[0]},     {"u", 8, 1, fields, &words[1]},

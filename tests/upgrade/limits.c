@@ -36,8 +36,8 @@ static _Alignas(8) char converted[16];
 static bool converts(uint32_t to_kind, uint32_t to_size, uint32_t from_kind, uint32_t from_size,
                      const void *from)
 {
-    const struct es_struct_field a = {"x", 0, to_size, to_kind, NULL, false, {0}},
-                                 b = {"x", 0, from_size, from_kind, NULL, false, {0}};
+    const struct es_struct_field a = {"x", 0, to_size, to_kind, NULL, false, false, NULL, {0}},
+                                 b = {"x", 0, from_size, from_kind, NULL, false, false, NULL, {0}};
     const struct es_struct_descriptor to_type = {"s", to_size, 1, &a, NULL},
                                       from_type = {"s", from_size, 1, &b, NULL};
     memset(converted, 0, sizeof converted);
@@ -92,8 +92,8 @@ TEST(test_only_zeros_are_cut_off_an_array_and_no_field_changes_its_kind)
 
 TEST(test_a_struct_that_does_not_match_is_logged_once)
 {
-    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL, false, {0}},
-                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL, false, {0}};
+    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL, false, false, NULL, {0}},
+                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL, false, false, NULL, {0}};
     static const struct es_struct_descriptor one = {"s", 4, 1, &a, NULL}, other = {"s", 4, 1, &b, NULL};
     esi_log_set_sink(count_line);
     for (int i = 0; i < 3; i++)

@@ -228,8 +228,8 @@ ONE_STORY(a_route_has_its_steps_in_order_and_takes_the_longest_that_does_not_pas
 
 ONE_STORY(a_state_of_another_name_size_or_layout_needs_a_conversion)
 {
-    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL, false, {0}},
-                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL, false, {0}};
+    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL, false, false, NULL, {0}},
+                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL, false, false, NULL, {0}};
     static es_atom atoms[2];
     static const struct es_struct_descriptor types[] = {{"T", 4, 1, &a, atoms}, {"T", 4, 1, &b, atoms + 1}},
                                              *const layouts[] = {types, types + 1};
