@@ -12,7 +12,7 @@ enum esi_row_format { ESI_ROW_PLAIN = 1, ESI_ROW_WITH_EXTRA };
 
 /* Writes the row of `state` to `*out`, a binary that the caller owns until es_drop(). Equal states give equal
  * bytes. `previous` is the row that it replaces, or is empty: its fields that `type` lacks stay.
- *   ES_EINVAL  the row could not be read again, or the process does not own a term
+ *   ES_EINVAL  the row could not be read again, the process does not own a term, or ES_ENUM() lacks a new value
  *   ES_ELIMIT  it is too large */
 ES_CHECKED es_err esi_row_encode_as(enum esi_row_format format, const struct es_struct_descriptor *type,
                                     const void *state, int32_t version, es_bin previous, es_term *out);

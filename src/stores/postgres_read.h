@@ -5,6 +5,7 @@
 #include "cluster/store/extension.h"
 
 es_err esi_pq_load(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns);
+es_err esi_pq_load_versions(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns);
 es_err esi_pq_list(void *connection, es_bin after, es_store_row *rows, size_t *count, int64_t deadline_ns);
 es_err esi_pq_list_due(void *connection, int32_t shard, const es_store_due *after, es_store_due *due,
                        size_t *count, int64_t deadline_ns);

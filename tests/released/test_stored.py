@@ -14,7 +14,8 @@ import os_process
 import postgres
 import runner
 
-TODAY = releases.Engset.built(pathlib.Path(sys.argv[1]).resolve())
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+TODAY = releases.Engset.built(BUILD)
 
 
 def samples_with(name):
@@ -31,9 +32,9 @@ class Stored(nodes.NodeCase):
         super().setUp()
         self.env |= TODAY.env
 
-    def compile(self, source, *packages):
-        flags = TODAY.flags(packages) or self.skipTest(f'one of {packages} is not built')
-        os_process.run(os.environ.get('CC', 'cc'), '-o', self.home / 'program', source, *flags)
+    def compile(self, source, *packages, engset=TODAY, macros=()):
+        flags = engset.flags(packages) or self.skipTest(f'one of {packages} is not built')
+        os_process.run(os.environ.get('CC', 'cc'), '-o', self.home / 'program', source, *macros, *flags)
         return self.home / 'program'
 
     def assert_whole(self, samples, store, address):
@@ -68,6 +69,25 @@ class Stored(nodes.NodeCase):
                 self.assertEqual(done.stdout, '3 3 3 3 1\n')
                 for service in 'counters', 'single':
                     self.assertIn(f'service {service}: the member nonode@nohost was evicted', done.stderr)
+
+    def test_the_record_of_names(self):
+        for samples in samples_with('names.sql'):
+            file = self.home / f'{samples.parent.name}.db'
+            with contextlib.closing(sqlite3.connect(file)) as database:
+                database.executescript((samples / 'names.sql').read_text())
+            program = self.compile(samples / 'orders.c', 'engset-sqlite', macros=['-DSTAGES=OPEN,PAID,HELD'])
+            self.assertIn('rows store status.CANCELLED as 2', os_process.run(program, file, 'show', env=self.env, status=None).stderr)
+            program = self.compile(samples / 'orders.c', 'engset-sqlite', macros=['-DMORE=fee'])
+            self.assertEqual(os_process.run(program, file, 'show', env=self.env).stdout, '{paid,500}')
+
+    def test_the_last_release_and_this_build_take_turns_on_one_database(self):
+        """The last release's binary also runs with this build, although it has no ES_ENUM()."""
+        source = samples_with('orders.c')[-1] / 'orders.c'
+        last = releases.Engset.installed(releases.install(BUILD))
+        file = self.home / 'orders.db'
+        for turn, (built_with, run_with) in enumerate([(last, last), (TODAY, TODAY), (last, last), (last, TODAY), (TODAY, TODAY)], 1):
+            program = self.compile(source, 'engset', engset=built_with)
+            self.assertEqual(os_process.run(program, file, 'pay', env=self.env | run_with.env).stdout, f'{{paid,{500 * turn}}}')
 
     def run_directory(self, samples, *files):
         """Starts a node in a release directory with these files, and the versions 1 to 4."""

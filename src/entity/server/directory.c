@@ -358,11 +358,13 @@ void esi_entry_unref(struct esi_directory_shard *shard, struct esi_entry *entry)
 }
 
 struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi_entry *entry,
-                                   struct esi_process *self, const struct esi_request_filter *filter)
+                                   struct esi_process *self, const struct esi_request_filter *filter,
+                                   uint64_t last_serial)
 {
     pthread_mutex_lock(&shard->lock);
     struct esi_message *block = request_at(esi_list_first(&entry->requests));
-    if (block && filter && !filter->accepts(block->term, filter->context)) {
+    const bool is_rejected = block && filter && !filter->accepts(block->term, filter->context);
+    if (is_rejected || (block && block->to > last_serial)) {
         pthread_mutex_unlock(&shard->lock);
         return NULL;
     }
@@ -381,6 +383,18 @@ struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi
     if (error != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     return block;
+}
+
+struct esi_serials esi_entry_serials(struct esi_directory_shard *shard, struct esi_entry *entry)
+{
+    struct esi_serials serials = {0};
+    pthread_mutex_lock(&shard->lock);
+    if (!esi_list_is_empty(&entry->requests)) {
+        serials.oldest = request_at(entry->requests.next)->to;
+        serials.newest = request_at(entry->requests.prev)->to;
+    }
+    pthread_mutex_unlock(&shard->lock);
+    return serials;
 }
 
 void esi_entry_note_served(struct esi_directory_shard *shard, struct esi_entry *entry)

@@ -200,10 +200,18 @@ struct esi_request_filter {
     void *context;
 };
 
-/* Takes the oldest request; NULL: there is none, or `filter` does not accept it. `filter` may be NULL. `self` serves
- * the request, if it is a call. */
+/* Takes the oldest request; NULL: there is none, `filter` does not accept it, or its serial number is above
+ * `last_serial`. `filter` may be NULL. `self` serves the request, if it is a call. */
 struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi_entry *entry,
-                                   struct esi_process *self, const struct esi_request_filter *filter);
+                                   struct esi_process *self, const struct esi_request_filter *filter,
+                                   uint64_t last_serial);
+
+/* The serial numbers of the requests that wait in an entry; 0: none waits. */
+struct esi_serials {
+    uint64_t oldest, newest;
+};
+
+struct esi_serials esi_entry_serials(struct esi_directory_shard *shard, struct esi_entry *entry);
 
 /* The start of the entry's process has succeeded, although it has taken no request. */
 void esi_entry_note_served(struct esi_directory_shard *shard, struct esi_entry *entry);

@@ -60,7 +60,7 @@ static es_err receiver_check(es_term to)
         return es_fail(ES_EINVAL, "es_entity_post() needs an ES_ENTITY() as its receiver");
     const struct esi_entities *service = esi_entities_find(name);
     const es_entities_spec *spec = service ? service->spec : NULL;
-    if (!spec || !spec->stored_version)
+    if (!spec || !esi_entities_stored_version(spec))
         return es_fail(ES_EINVAL, "es_entity_post(): \"%.*s\" %s", (int)name.size, (const char *)name.data,
                        spec ? "has no .stored_version, and so cannot recognize a duplicate"
                             : "is not a service of entities on this node: start its ES_ENTITIES() first");

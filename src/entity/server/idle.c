@@ -10,6 +10,8 @@
 
 ES_ATOM(chosen_note, "$entity_chosen");
 
+enum { EXACT_ORDER_MARGIN = 10000 };
+
 void esi_idle_queue_init(struct esi_idle_queue *queue)
 {
     pthread_mutex_init(&queue->lock, NULL);
@@ -89,8 +91,17 @@ void esi_idler_fini(struct esi_idler *idler)
     pthread_mutex_unlock(&queue->lock);
 }
 
+/* relaxed: a stale count only decides whether the order is updated. */
+bool esi_idler_may_keep_place(const struct esi_idler *idler)
+{
+    const int64_t max = atomic_load_explicit(&idler->queue->max, memory_order_relaxed);
+    const int64_t count = atomic_load_explicit(&idler->queue->staying_count, memory_order_relaxed);
+    return idler->has_place && max - count > EXACT_ORDER_MARGIN;
+}
+
 void esi_idler_set_busy(struct esi_idler *idler)
 {
+    idler->has_place = false;
     queue_lock(idler->queue);
     esi_list_remove(&idler->in_queue);
     if (idler->is_chosen)
@@ -103,6 +114,7 @@ enum esi_idler_fate esi_idler_set_idle(struct esi_idler *idler)
 {
     queue_lock(idler->queue);
     const bool is_chosen = idler->is_chosen;
+    idler->has_place = !is_chosen;
     if (!is_chosen && !esi_list_is_linked(&idler->in_queue))
         esi_list_push_back(&idler->queue->idlers, &idler->in_queue);
     queue_unlock(idler->queue);

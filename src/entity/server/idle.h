@@ -4,7 +4,8 @@
  * The entities do this among themselves, and none waits for another. One that changes the queue chooses the oldest
  * idle ones, and sends each a note. A chosen entity that gets work first is no longer chosen, so it chooses the next.
  *
- * I1  A counted entity is busy, or in the queue, or chosen. `staying_count` is the number of the first two.
+ * I1  A counted entity is busy, or in the queue, or chosen. `staying_count` is the number of the first two. Far below
+ *     the limit a busy one stays in the queue, and counts as in it.
  * I2  When the lock is released, `staying_count` is at most `max`, or at most the newest idle entity is left in the
  *     queue. Without memory for a note, the next change makes up for it.
  *
@@ -21,9 +22,9 @@
 /* Of one service on this node. */
 struct esi_idle_queue {
     pthread_mutex_t lock;
-    struct esi_list idlers; /* the longest idle one is first */
-    int64_t staying_count;
-    _Atomic(int64_t) max; /* as the latest entity has found it at its start; 0: no limit */
+    struct esi_list idlers;         /* the longest idle one is first */
+    _Atomic(int64_t) staying_count; /* written with the lock held */
+    _Atomic(int64_t) max;           /* as the latest entity has found it at its start; 0: no limit */
     _Atomic(bool) has_warned;
 };
 
@@ -35,6 +36,7 @@ struct esi_idler {
     es_ref own_timer; /* the entity sets it to the timer of its next check for idleness */
     bool is_counted;  /* it has started with a limit; only then it calls the two esi_idler_set functions */
     bool is_chosen;
+    bool has_place; /* the entity has put itself into the queue, and has not left it */
 };
 
 void esi_idle_queue_init(struct esi_idle_queue *queue);
@@ -47,6 +49,10 @@ void esi_idler_fini(struct esi_idler *idler);
 
 /* The entity is busy at first. */
 void esi_idler_init(struct esi_idler *idler, struct esi_idle_queue *queue, int64_t max);
+
+/* May the entity handle a message without leaving the queue? That is so far below the limit, where none is chosen. The
+ * requests of a service then share no lock. An entity that is chosen nevertheless stops only after its callback. */
+bool esi_idler_may_keep_place(const struct esi_idler *idler);
 
 void esi_idler_set_busy(struct esi_idler *idler);
 

@@ -39,7 +39,7 @@ es_err esi_listing_find(const char *name, struct esi_listing *out)
     }
     const es_entities_spec *spec = service->spec;
     *out = (struct esi_listing){service, spec->server, *esi_part_of(spec->server)->layout};
-    if (!spec->stored_version)
+    if (!esi_entities_stored_version(spec))
         return es_fail(ES_EINVAL, "%s has no rows to list: it has no .stored_version", name);
     if (spec->store && !spec->store->list)
         return es_fail(ES_EINVAL, "%s cannot be listed: its .store has no function `list`", name);

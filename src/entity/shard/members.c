@@ -52,7 +52,7 @@ es_err esi_shard_members_start(struct esi_holding *h, const char *database)
     h->elastic = esi_elastic_new(&h->config, h->leases.shard_count, false);
     h->elastic->probe = members_probe;
     h->elastic->context = h;
-    return esi_elastic_start(h->elastic, spec->store, database, !spec->stored_version);
+    return esi_elastic_start(h->elastic, spec->store, database, !esi_entities_stored_version(spec));
 }
 
 bool esi_shard_members_handle(struct esi_holding *h, es_term message)
@@ -83,8 +83,8 @@ int64_t esi_shard_members_decide(struct esi_holding *h)
     struct esi_elastic *e = h->elastic;
     struct esi_member *m = &e->rules.member;
     const es_entities_spec *spec = h->record->spec;
-    e->has_opened = !spec->stored_version || esi_writers_have_opened(h->record);
-    m->intent.is_impaired = spec->stored_version && esi_writers_lack_store(h->record);
+    e->has_opened = !esi_entities_stored_version(spec) || esi_writers_have_opened(h->record);
+    m->intent.is_impaired = esi_entities_stored_version(spec) && esi_writers_lack_store(h->record);
     m->latest = MAX(m->latest, h->record->latest);
     const int64_t next_ns = esi_elastic_decide(e);
     h->record->latest = m->latest;

@@ -60,6 +60,12 @@ struct esi_entities {
     struct esi_shard_lease shards[];
 };
 
+/* Returns .stored_version; 0: the states are not stored. */
+static inline int32_t esi_entities_stored_version(const es_entities_spec *spec)
+{
+    return spec->stored_version == ES_NOT_STORED ? 0 : spec->stored_version;
+}
+
 /* Returns the record of the service `name`; NULL: it was never started on this node. Takes no lock. Any thread. */
 struct esi_entities *esi_entities_find(es_bin name);
 

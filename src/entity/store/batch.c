@@ -11,13 +11,15 @@
 #include "entity/key.h"
 #include "cluster/store/extension.h"
 
-ES_ATOMS(not_done, unknown, locked, due, committing, other_timeline);
+ES_ATOMS(not_done, unknown, locked, due, committing, other_timeline, confirm);
 
 /* A new row of a migrated service begins with its fence times this. So a key that was deleted never again has a version
  * that a former holder could still name in a write. */
 #define VERSIONS_A_FENCE (INT64_C(1) << 32)
 ES_ATOM(load_tag, "load");
 ES_ATOM(write_tag, "write");
+
+enum request_kind { REQUEST_LOAD, REQUEST_CONFIRM, REQUEST_WRITE };
 
 struct request {
     es_term kept; /* holds `from` and the bytes of `row`; es_none(): it is answered */
@@ -27,7 +29,8 @@ struct request {
     int64_t lease;
     int64_t run, timeline; /* that must still last at the write; 0: any */
     uint64_t hash;
-    bool is_write, was_fenced;
+    enum request_kind kind;
+    bool was_fenced;
     bool needs_format_2, is_deletion;
 };
 
@@ -92,9 +95,13 @@ static bool request_parse(struct request *request, es_term call)
 {
     es_store_row *row = &request->row;
     es_store_extra *extra = &request->extra;
+    request->kind = REQUEST_LOAD;
     if (es_match(call, ES_TUPLE(load_tag, &row->shard, &request->lease, &row->key)))
         return true;
-    request->is_write = true;
+    request->kind = REQUEST_CONFIRM;
+    if (es_match(call, ES_TUPLE(confirm, &row->shard, &request->lease, &row->key)))
+        return true;
+    request->kind = REQUEST_WRITE;
     if (es_match(call,
                  ES_TUPLE(write_tag, &row->shard, &request->lease, &row->key, &row->version, &row->state)))
         return true;
@@ -216,15 +223,16 @@ static const char *request_check_write(const struct esi_store_batch *batch, cons
     return NULL;
 }
 
-/* Fills .rows with the writes or with the loads, and returns their number. The lease is checked here, after
+/* Fills .rows with the requests of one kind, and returns their number. The lease is checked here, after
  * the raise (I1): a raise that came late has given this node a fence above that of the next holder. */
-static size_t batch_select(struct esi_store_batch *batch, bool is_write, bool has_extras)
+static size_t batch_select(struct esi_store_batch *batch, enum request_kind kind, bool has_extras)
 {
+    const bool is_write = kind == REQUEST_WRITE;
     size_t count = 0;
     for (size_t i = 0; i < batch->count; i++) {
         struct request *request = &batch->requests[i];
         int64_t fence;
-        if (!request_waits(request) || request->is_write != is_write)
+        if (!request_waits(request) || request->kind != kind)
             continue;
         if (!esi_shard_is_held(batch->service, request->row.shard, request->lease)) {
             request_refuse(batch, request, "this node no longer has the lease of the shard");
@@ -355,11 +363,18 @@ static es_err batch_load(struct esi_store_batch *batch, struct esi_store_connect
     static const char damaged[] = "the row is damaged in the database: restore it from a backup";
     /* Another writer may migrate during the load. Only a load that begins afterwards shows that it was undone. */
     const bool was_migrated = batch->service->is_migrated;
-    const size_t count = batch_select(batch, false, connection.store->migrate != NULL);
+    const bool has_extras = connection.store->migrate != NULL;
+    const struct esi_store_extension *extension = esi_store_extension_of(connection.store);
+    size_t count = batch_select(batch, REQUEST_CONFIRM, has_extras);
+    const bool omits_bytes = count > 0 && extension && extension->load_versions;
+    if (count == 0)
+        count = batch_select(batch, REQUEST_LOAD, has_extras);
     if (count == 0)
         return ES_OK;
-    const es_err error = connection.store->load(connection.handle, batch->rows, count,
-                                                es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
+    const int64_t deadline_ns = es_deadline_in_ms(ESI_STORE_TIMEOUT_MS);
+    const es_err error = omits_bytes
+                             ? extension->load_versions(connection.handle, batch->rows, count, deadline_ns)
+                             : connection.store->load(connection.handle, batch->rows, count, deadline_ns);
     if (error != ES_OK)
         return batch_on_error(batch, ESI_STORE_LOAD, error, cause);
     batch->has_failed[ESI_STORE_LOAD] = false;
@@ -406,7 +421,7 @@ es_err esi_store_batch_serve(struct esi_store_batch *batch, struct esi_store_con
         es_err error = batch_update_fences(batch, connection, cause);
         if (error != ES_OK || batch->unanswered == 0)
             return error;
-        const size_t writes = batch_select(batch, true, batch->service->is_migrated);
+        const size_t writes = batch_select(batch, REQUEST_WRITE, batch->service->is_migrated);
         error =
             writes ? batch_commit(batch, writes, connection, cause) : batch_load(batch, connection, cause);
         if (error != ES_OK)

@@ -42,15 +42,15 @@ static es_err query_answer_page(const struct query *q, es_builder *builder)
     return ES_OK;
 }
 
-es_err esi_store_load_probe(struct esi_entities *service, struct esi_store_connection connection)
+es_err esi_store_load_probe(struct esi_entities *service, struct esi_store_connection connection,
+                            int64_t timeout_ms)
 {
     uint8_t key[ESI_KEY_BYTES_MAX];
     es_store_extra extra = {0};
     es_store_row row = {.key = es_bytes(key, (size_t)esi_entity_key_encode(es_from_atom(probe), key))};
     row.shard = (int32_t)(esi_entity_key_hash(row.key) % (uint64_t)service->shard_count);
     row.extra = connection.store->migrate ? &extra : NULL;
-    const es_err error =
-        connection.store->load(connection.handle, &row, 1, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
+    const es_err error = connection.store->load(connection.handle, &row, 1, es_deadline_in_ms(timeout_ms));
     if (error == ES_OK && extra.is_migrated)
         service->is_migrated = true;
     return error;
@@ -95,7 +95,9 @@ static es_err query_due(const struct query *q, struct esi_fences *fences, int32_
     es_store_due found[ESI_STORE_BATCH_ROWS_MAX] = {0};
     size_t count = q->count;
     int64_t fence;
-    es_err error = q->service->is_migrated ? ES_OK : esi_store_load_probe(q->service, q->connection);
+    es_err error = q->service->is_migrated
+                       ? ES_OK
+                       : esi_store_load_probe(q->service, q->connection, ESI_STORE_TIMEOUT_MS);
     if (error != ES_OK)
         return error;
     if (!q->service->is_migrated)
@@ -126,7 +128,9 @@ static es_err query_pending(const struct query *q, int32_t shard, const es_store
     es_store_extra extras[PAGE_ROWS] = {0};
     es_term keys[PAGE_ROWS];
     size_t count = PAGE_ROWS;
-    es_err error = q->service->is_migrated ? ES_OK : esi_store_load_probe(q->service, q->connection);
+    es_err error = q->service->is_migrated
+                       ? ES_OK
+                       : esi_store_load_probe(q->service, q->connection, ESI_STORE_TIMEOUT_MS);
     if (error == ES_OK && !q->service->is_migrated)
         return query_answer(q, ES_TUPLE(es_am_ok, es_nil()));
     if (error == ES_OK)

@@ -20,6 +20,7 @@ ES_CHECKED es_err esi_store_query_serve(struct esi_entities *service, struct esi
                                         struct esi_store_connection connection, es_term from, es_term call);
 
 /* Loads a row that no program is likely to have, and so finds out whether the service is migrated. */
-ES_CHECKED es_err esi_store_load_probe(struct esi_entities *service, struct esi_store_connection connection);
+ES_CHECKED es_err esi_store_load_probe(struct esi_entities *service, struct esi_store_connection connection,
+                                       int64_t timeout_ms);
 
 #endif

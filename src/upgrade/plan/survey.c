@@ -38,7 +38,7 @@ static void report_override_service(struct esi_spec_report *report, int side,
     if (!entities)
         value_override(esi_spec_report_value(report, side, "number_folder"), version, application,
                        "number_folder");
-    const bool has_database = entities ? entities->stored_version || entities->database
+    const bool has_database = entities ? entities->stored_version > 0 || entities->database
                                        : ((const es_service_spec *)spec)->database != NULL;
     if (has_database)
         value_override(esi_spec_report_value(report, side, "database"), version, application, "database");

@@ -96,11 +96,11 @@ static void begin_with_two(void)
     on(2, stops, 0);
 }
 
-SCRIPT(the_write_of_a_second_process_is_read_and_reported_within_two_seconds, 2)
+SCRIPT(the_write_of_a_second_process_is_read_at_once_and_reported_within_two_seconds, 2)
 {
     begin_with_two();
-    es_sleep(1100);
     on(1, reads_length, 2);
+    es_sleep(1100);
     REQUIRE_TEXT(on(1, reads_status, 0), "another OS process uses its rows");
     es_sleep(31000);
     REQUIRE_TEXT(on(1, reads_status, 0), "problem => undefined");
@@ -114,14 +114,15 @@ SCRIPT(a_write_to_another_key_does_not_hide_the_second_process, 2)
     on(1, reads_length, 2);
 }
 
-SCRIPT(a_lone_process_makes_no_write_and_no_query_without_entities, 1)
+SCRIPT(a_lone_process_makes_no_write_and_reads_no_fence_without_entities, 1)
 {
     on(1, starts_alone, 0);
     es_sleep(IDLE_MS);
     REQUIRE(w->values[READS], ==, 0);
     on(1, appends, 0);
     const int64_t write_count = w->values[WRITES];
-    es_sleep(10500);
+    w->values[READS] = 0;
+    es_sleep(10000);
     REQUIRE(w->values[READS], ==, 10);
     es_sleep(IDLE_MS);
     const int64_t read_count = w->values[READS];
@@ -138,7 +139,6 @@ SCRIPT(an_outage_that_only_the_watch_meets_is_no_problem, 2)
     store_set_down(true);
     es_sleep(3000);
     REQUIRE_TEXT(on(1, reads_status, 0), "problem => undefined");
-    on(1, reads_length, 1);
     store_set_down(false);
     es_sleep(3000);
     REQUIRE(w->values[WRITES], ==, write_count);
@@ -146,6 +146,22 @@ SCRIPT(an_outage_that_only_the_watch_meets_is_no_problem, 2)
     on(2, appends, 0);
     es_sleep(1100);
     on(1, reads_length, 2);
+}
+
+static void fails_to_read(void)
+{
+    REQUIRE(client_operate(&w->history, KEY, false, L), ==, NOT_DONE);
+}
+
+SCRIPT(a_read_that_the_store_cannot_confirm_is_not_done, 1)
+{
+    on(1, starts_alone, 0);
+    on(1, appends, 0);
+    store_set_down(true);
+    on(1, fails_to_read, 0);
+    store_set_down(false);
+    es_sleep(3000);
+    on(1, reads_length, 1);
 }
 
 /* After a lost connection the writer raises the fence of a shard that has no row yet. */

@@ -111,6 +111,7 @@ static void start_and_deliver(void)
 {
     es_start(&west, 0);
     es_start(&east, 0);
+    databases.commit_count = 0; /* each service has recorded its names */
     EXPECT_INT(DO(ES_ENTITY("east", 1), post), ES_OK);
     es_sleep(SETTLE_MS);
     EXPECT_INT(DIGITS(ES_ENTITY("west", 1)), 1);

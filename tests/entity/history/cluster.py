@@ -146,7 +146,7 @@ class Cluster(Node):
         """One node runs as the owner of the database, and nothing calls it."""
         self.addresses['a'] = self.database.uri
         self.launch('a')
-        self.database.await_answer('SELECT service FROM engset_services', 'lists')
+        self.database.await_answer("SELECT service FROM engset_services WHERE service = 'lists'", 'lists')
         self.end('a', signal.SIGTERM)
 
     def start_without_create(self):

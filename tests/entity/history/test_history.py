@@ -119,6 +119,32 @@ class History(Faults):
         self.assertEqual((self.shared.not_done, self.shared.unknown), (0, 0), self.log())
 
 
+class Replicas(Cluster):
+    """Two nodes without `nodes` share the database, as in a rolling deployment. Each runs the entities that it calls."""
+
+    def start_replica(self, name):
+        self.launch(name, '--set', 'app.nodes=[]')
+        self.await_vote(name)
+
+    def test_no_answered_write_is_lost_and_no_read_is_stale(self):
+        self.database = self.enterContext(postgres.Server())
+        self.addresses = dict.fromkeys('ab', self.database.uri)
+        for name in 'ab':
+            self.start_replica(name)
+        self.start_calls('ab', TIMEOUT_MS)
+        start = time.monotonic()
+        while time.monotonic() - start < FAULTS_S:
+            for name, how in ('a', signal.SIGTERM), ('b', signal.SIGKILL):
+                for _ in range(3):
+                    self.await_answers()
+                self.end(name, how)
+                self.start_replica(name)
+        self.await_answers()
+        self.stop_calls()
+        for name in 'ab':
+            self.assertEqual(self.call(name, 'check'), 'true', self.log())
+
+
 class Standby(Faults):
     """The URI names two ports. The primary and its synchronous standby change places at each failover."""
 

@@ -68,8 +68,8 @@ TEST(after_any_failed_allocation_the_answer_is_true_and_the_key_works)
 /* ---- the start ---- */
 
 ES_ENTITIES(hasty, STORED, .idle_ms = -2);
-ES_ENTITIES(cramped, STORED, .active_max = -1);
-ES_ENTITIES(unnumbered, .server = &account_server, .stored_version = -1);
+ES_ENTITIES(cramped, STORED, .active_max = -2);
+ES_ENTITIES(unnumbered, .server = &account_server, .stored_version = -2);
 
 static void expect_refusal(const es_behaviour *entities, const char *cause)
 {

@@ -71,6 +71,41 @@ static void use(int64_t key, es_atom request)
     es_sleep(1);
 }
 
+static int64_t limit_of(int64_t key, int64_t active_max, int64_t idle_ms, int32_t stored_version)
+{
+    spec.active_max = active_max;
+    spec.idle_ms = idle_ms;
+    spec.stored_version = stored_version;
+    number_of(KEY(key), get);
+    return ((struct esi_directory *)service->directory)->idle.max;
+}
+
+SHORT_STORY(only_a_stored_entity_that_may_be_idle_has_a_default_limit)
+{
+    bank_start();
+    EXPECT_INT(limit_of(1, 0, 0, 1), 100000);
+    EXPECT_INT(limit_of(2, ES_INFINITY, 0, 1), 0);
+    EXPECT_INT(limit_of(3, 7, 0, 1), 7);
+    EXPECT_INT(limit_of(4, 0, ES_INFINITY, 1), 0);
+    EXPECT_INT(limit_of(5, 0, 0, ES_NOT_STORED), 0);
+}
+
+/* The limit is lowered, which stands for the start of 100,000 entities. */
+SIMULATED_STORY(an_entity_that_owes_a_reply_since_far_below_the_limit_is_not_stopped, "")
+{
+    limited_start(100000);
+    use(1, get);
+    use(2, get);
+    use(2, get);
+    call_begin(later);
+    EXPECT(got(ES_TUPLE(later, ES_ANY)));
+    spec.active_max = 1;
+    use(3, get);
+    EXPECT_INT(service->active, 2);
+    number_of(KEY(1), release);
+    EXPECT(call_ended(later, ES_OK, 1));
+}
+
 static bool is_active(int64_t key)
 {
     struct esi_entity_address to = {.directory = service->directory, .key = es_lend(ES_T(key))};

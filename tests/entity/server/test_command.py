@@ -42,7 +42,7 @@ class Command(NodeCase):
     def copy_row(self, keys, state=None):
         """Gives `keys` the state of the first row of `plain`, or `state`."""
         with contextlib.closing(sqlite3.connect(self.home / 'plain.db', timeout=self.patience_s)) as database, database:
-            cursor = database.execute('SELECT * FROM engset_rows ORDER BY key LIMIT 1')
+            cursor = database.execute("SELECT * FROM engset_rows WHERE service = 'plain' ORDER BY key LIMIT 1")
             row = dict(zip((column[0] for column in cursor.description), cursor.fetchone()))
             row['state'] = state or row['state']
             database.executemany(f'INSERT INTO engset_rows VALUES ({",".join("?" * len(row))})',

@@ -134,7 +134,7 @@ SIMULATED_STORY(an_upgrade_that_would_lose_rows_is_refused, "")
     EXPECT(change_is_refused(&single, "ES_SERVICE()"));
 }
 
-ES_ENTITIES(unstored, .server = &account_server, .settings = "bank");
+ES_ENTITIES(unstored, .server = &opaque_server, .settings = "bank");
 
 static char warning[400];
 

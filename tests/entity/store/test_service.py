@@ -128,7 +128,7 @@ class Sqlite(Service):
         self.start(self.file)
         self.assertEqual([self.call(key) for key in 'abc'], [1] * 3)
         self.stop()
-        self.sql("UPDATE engset_rows SET state = x'00'")
+        self.sql("UPDATE engset_rows SET state = x'00' WHERE service = 'counters'")
         self.start(self.file)
         for key in 'abc':
             self.assertIn('damaged', self.call(key))
@@ -253,7 +253,7 @@ class Pooled(Service):
             other.port, other.uri = self.server.port, self.server.uri
             other.start()
             self.await_error('a', 'is another store')
-            self.assertEqual(other.ask('SELECT version FROM engset_rows'), '1')
+            self.assertEqual(other.ask("SELECT version FROM engset_rows WHERE service = 'counters'"), '1')
 
     def test_a_commit_that_waits_for_a_standby_is_cancelled_when_its_node_has_given_up(self):
         pooler = self.enterContext(postgres.Pooler(self.server, 'transaction', size=8))

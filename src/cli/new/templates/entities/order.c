@@ -78,6 +78,5 @@ static es_answer order_cast(order *self, es_term message)
 ES_SERVER(order_server, order, .call = order_call, .info = order_info, .cast = order_cast,
           .state = ES_STATE(order));
 
-/* .settings names the application that has `database`, `nodes` and `lease_ms`. Any id starts an entity, so
- * .active_max keeps clients from filling the memory. */
-ES_ENTITIES(orders, .server = &order_server, .stored_version = 1, .settings = "my_app", .active_max = 10000);
+/* .settings names the application that has `database`, `nodes` and `lease_ms`. */
+ES_ENTITIES(orders, .server = &order_server, .stored_version = 1, .settings = "my_app");
