@@ -80,7 +80,7 @@ static int64_t limit_of(int64_t key, int64_t active_max, int64_t idle_ms, int32_
     return ((struct esi_directory *)service->directory)->idle.max;
 }
 
-SHORT_STORY(only_a_stored_entity_that_may_be_idle_has_a_default_limit)
+STORY(only_a_stored_entity_that_may_be_idle_has_a_default_limit, "")
 {
     bank_start();
     EXPECT_INT(limit_of(1, 0, 0, 1), 100000);

@@ -64,11 +64,18 @@ static bool tables_are_reached(const struct tables *tables)
     return tables->timeline && !(replicas->drops_connections && es_random() % DROP_ONE_IN == 0);
 }
 
+/* The connection for a service's record of names. That is never there, and each write of it succeeds. */
+static char names_connection;
+
 static es_err replica_open(const char *address, const char *service, int32_t shards, int64_t deadline_ns,
                            void **out)
 {
     const int database = atoi(address), index = strcmp(service, "right") == 0;
     (void)shards, (void)deadline_ns;
+    if (strstr(service, "/names")) {
+        *out = &names_connection;
+        return ES_OK;
+    }
     server_set_running(database, replicas->primaries[database], true);
     *out = &replicas->servers[database][replicas->primaries[database]][index];
     return es_store_check_id(address, 1 + index, address);
@@ -84,6 +91,8 @@ static es_err replica_raise(void *connection, const int32_t *shards, size_t coun
 {
     struct tables *tables = connection;
     (void)deadline_ns;
+    if (connection == &names_connection)
+        return ES_OK;
     if (!tables_are_reached(tables))
         return ES_ECLOSED;
     for (size_t i = 0; i < count; i++)
@@ -102,6 +111,8 @@ static es_err replica_load(void *connection, es_store_row *rows, size_t count, i
     static const struct table_row absent;
     const struct tables *tables = connection;
     (void)deadline_ns;
+    if (connection == &names_connection)
+        return ES_OK;
     if (!tables_are_reached(tables))
         return ES_ECLOSED;
     for (es_store_row *row = rows; row < rows + count; row++) {
@@ -142,6 +153,8 @@ static es_err tables_write(struct tables *tables, const es_store_row *row)
 static es_err replica_commit(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
 {
     (void)deadline_ns;
+    if (connection == &names_connection)
+        return ES_OK;
     if (!tables_are_reached(connection))
         return ES_EBUSY;
     for (size_t i = 0; i < count; i++)
