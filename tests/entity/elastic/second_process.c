@@ -2,6 +2,7 @@
  * to nothing. */
 #include "../history/lists.h"
 #include "cluster/service/vacate.h"
+#include "entity/server/directory.h"
 #include "fleet.h"
 
 enum { SHARDS = 4, KEY = 1, IDLE_MS = 20000 };
@@ -146,6 +147,43 @@ SCRIPT(an_outage_that_only_the_watch_meets_is_no_problem, 2)
     on(2, appends, 0);
     es_sleep(1100);
     on(1, reads_length, 2);
+}
+
+static es_pid entity;
+
+static int64_t entity_memory_after_reads(void)
+{
+    es_info info = {0};
+    for (int i = 0; i < 10; i++)
+        REQUIRE(client_operate(&w->history, KEY, false, L), ==, ANSWERED);
+    es_sleep(10);
+    REQUIRE(es_process_info(entity, &info), ==, true);
+    return info.memory_bytes;
+}
+
+static void finds_entity(void)
+{
+    uint8_t bytes[ESI_KEY_BYTES_MAX];
+    struct esi_entity_address to = {.directory = esi_entities_find(es_bytes("lists", 5))->directory,
+                                    .key = es_lend(ES_T(KEY))};
+    to.hash = esi_entity_key_hash(es_bytes(bytes, (size_t)esi_entity_key_encode(to.key, bytes)));
+    to.shard = (int32_t)(to.hash % SHARDS);
+    entity = (es_pid){.id = esi_directory_whereis(&to)};
+}
+
+static void reads_without_growth(void)
+{
+    const int64_t before = entity_memory_after_reads();
+    REQUIRE(entity_memory_after_reads(), ==, before);
+}
+
+SCRIPT(an_entity_whose_row_is_unchanged_stays_and_does_not_grow_also_after_a_restart_of_the_store, 1)
+{
+    on(1, starts_alone, 0);
+    on(1, appends, 0);
+    on(1, finds_entity, 0);
+    w->restart_count++;
+    on(1, reads_without_growth, 0);
 }
 
 static void fails_to_read(void)

@@ -50,6 +50,11 @@ class Replicas(Node):
         self.server.ask("DELETE FROM engset_rows WHERE service = 'counters'")
         self.assertEqual(self.call('a', 'by_pid'), 'error')
 
+    def test_the_record_of_names_keeps_no_connection(self):
+        self.start_replica('a')
+        self.assertEqual(self.call('a', '1'), '1')
+        self.server.await_answer("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()", '4')
+
     def set_alarm_and_leave(self, old):
         """The new replica has had no request. On a slow machine the old one may ring first, which proves less."""
         self.soon(lambda: self.call('a', '{ring_in, 2000}') == '0')
