@@ -64,7 +64,8 @@ ES_END_DECLS
  *
  * An upgrade that skips versions uses the conversions of those in between, from the release directory.
  * Without a conversion the two types must have the same name and the same layout, which the node reads from
- * the debug information; then the callback code_change runs, under the same rules. */
+ * the debug information; then the callback code_change runs, under the same rules. The stored state of an
+ * entity has only code_change, so an upgrade that adds a conversion for one is rejected. */
 #define ES_CONVERT(behaviour, version, Old, function)                                                       \
     ESI_CONVERSION(ESI_COUNTER, ESI_PART_FROM, behaviour, version, Old, function, esi_state_of_##behaviour, \
                    Old)
