@@ -42,6 +42,7 @@ void esi_child_summarize(struct esi_child_summary *summary, const es_child_spec 
     ESI_CHILD_PUBLISH(summary->code, spec->start ? (uintptr_t)spec->start : (uintptr_t)spec->behaviour);
     ESI_CHILD_PUBLISH(summary->is_supervisor, spec->type == ES_CHILD_SUPERVISOR);
     ESI_CHILD_PUBLISH(summary->is_isolated, spec->isolated);
+    ESI_CHILD_PUBLISH(summary->is_permanent, spec->restart == ES_PERMANENT);
 }
 
 void esi_child_count_restart(struct esi_child_list *f, struct esi_child *child, int64_t now_ns)

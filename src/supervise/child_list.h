@@ -52,7 +52,7 @@ struct esi_child_summary {
     uintptr_t code; /* the address of its behaviour or start function */
     int64_t restarts;
     int64_t restarted_ns, backoff_ms; /* of the last restart; 0: none */
-    bool is_supervisor, is_isolated;
+    bool is_supervisor, is_isolated, is_permanent;
 };
 
 struct esi_named_child {

@@ -88,7 +88,18 @@ void esi_reconfigure(es_pid pid)
     request_send(pid, (struct waiter){0});
 }
 
-es_err esi_reconfigure_preview(es_pid pid, int64_t timeout_ms)
+static es_err preview_check_exit(es_term reason, bool may_end)
+{
+    const bool is_orderly = es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown) ||
+                            es_match(reason, ES_TUPLE(es_am_shutdown, ES_ANY));
+    if (!is_orderly)
+        return esi_fail_why(ES_EINVAL, reason, "it has crashed in .configure, and has lost its state");
+    if (!may_end)
+        return esi_fail_why(ES_EINVAL, reason, "it is permanent, so its .configure must not exit");
+    return ES_OK;
+}
+
+es_err esi_reconfigure_preview(es_pid pid, bool may_end, int64_t timeout_ms)
 {
     es_ref monitor;
     es_term reason;
@@ -101,8 +112,7 @@ es_err esi_reconfigure_preview(es_pid pid, int64_t timeout_ms)
         }
         es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason)) {
             if (!request_is_pending(pid))
-                error =
-                    esi_fail_why(ES_EINVAL, reason, "it has crashed in .configure, and has lost its state");
+                error = preview_check_exit(reason, may_end);
         }
         es_after(timeout_ms)
             error = es_fail(ES_ETIMEOUT,
@@ -137,14 +147,14 @@ bool esi_reconfigure_is_preview(void)
 }
 
 /* A behaviour that is not up yet runs the callback after its init. */
-static void behaviour_configure(struct esi_gen *gen)
+static void behaviour_configure(struct esi_gen *gen, bool is_preview)
 {
     if (!gen->kind->configure || gen->phase != ESI_GEN_UP)
         return;
     gen->at = ESI_AT_NOTHING;
     if (gen->kind->move_begins)
         gen->kind->move_begins();
-    gen->is_configuring = true;
+    gen->is_configuring = is_preview;
     gen->kind->configure(gen);
     gen->is_configuring = false;
     if (gen->kind->move_ends)
@@ -167,8 +177,11 @@ bool esi_reconfigure_safe_point(struct esi_process *self)
     if (!is_asked)
         return true;
     esi_leave();
-    behaviour_configure(gen);
-    if (!es_pid_is_none(waiter.pid))
+    const bool is_preview = !es_pid_is_none(waiter.pid);
+    if (is_preview)
+        behaviour_configure(gen, true);
+    behaviour_configure(gen, false);
+    if (is_preview)
         ESI_RETRY(es_send(waiter.pid, ES_TUPLE(waiter.tag, configured)));
     esi_enter();
     return true;

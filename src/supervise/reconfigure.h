@@ -12,9 +12,10 @@ struct esi_process;
 /* `pid` runs .configure before its next message. Waits only for memory. */
 void esi_reconfigure(es_pid pid);
 
-/* The same as a preview: that callback alone sees the staged settings, and the caller waits for it. ES_OK also if the
- * process has exited before. ES_EINVAL: it has crashed in the callback. ES_ETIMEOUT. */
-es_err esi_reconfigure_preview(es_pid pid, int64_t timeout_ms);
+/* The same as a preview: `pid` runs .configure with the staged settings, which no other code sees, and at once again
+ * with the old ones. The caller waits for both. ES_OK also if the process has exited before, or if `may_end` and it
+ * exits with normal, shutdown or {shutdown, _}. ES_EINVAL: any other exit in the callback. ES_ETIMEOUT. */
+es_err esi_reconfigure_preview(es_pid pid, bool may_end, int64_t timeout_ms);
 
 /* Ends the preview of a caller that has exited, and frees the requests to processes that have exited. */
 void esi_reconfigure_reset(void);

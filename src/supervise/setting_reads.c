@@ -16,8 +16,9 @@ struct read_node {
 
 #define READ_OF(node) (&ESI_CONTAINER_OF((node), struct read_node, in_table)->read)
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards `table` */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the following */
 static struct esi_map table;
+static es_atom first_version; /* was current at the first read */
 
 static struct esi_key read_key(const struct esi_setting_read *read)
 {
@@ -45,8 +46,12 @@ static void read_merge(struct esi_setting_read *known, const struct esi_setting_
 {
     const struct esi_versioned_rule *new = &read->rules[0];
     struct esi_versioned_rule *slot = read_find_slot(known, new->version, current);
-    if (new->rule.type != ESI_SETTING_ANY || !es_atom_equal(slot->version, new->version))
+    if (!es_atom_equal(slot->version, new->version))
         *slot = *new;
+    else if (new->is_optional)
+        slot->is_optional = true;
+    else
+        slot->rule = new->rule;
     if (!esi_setting_read_is_held(known))
         known->process = read->process;
 }
@@ -55,6 +60,8 @@ es_err esi_setting_reads_add(const struct esi_setting_read *read, es_atom curren
 {
     const struct esi_key key = read_key(read);
     const uint32_t before = esi_uninterrupted_lock(&lock);
+    if (!table.root)
+        first_version = current;
     struct esi_map_node *known = esi_map_find(&table, key);
     struct read_node *node = known ? NULL : esi_alloc(sizeof *node);
     if (known)
@@ -65,6 +72,14 @@ es_err esi_setting_reads_add(const struct esi_setting_read *read, es_atom curren
     }
     esi_uninterrupted_unlock(&lock, before);
     return known || node ? ES_OK : ES_ENOMEM;
+}
+
+bool esi_setting_reads_began_in(es_atom version)
+{
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    const bool is_first = es_atom_equal(first_version, version);
+    esi_uninterrupted_unlock(&lock, before);
+    return is_first;
 }
 
 static bool reads_find_after(struct esi_key key, struct esi_setting_read *out)
@@ -95,6 +110,7 @@ bool esi_setting_reads_next_of(es_atom application, es_atom key, struct esi_sett
 static void reads_clear(void)
 {
     pthread_mutex_lock(&lock);
+    first_version = (es_atom){0};
     while (table.root)
         esi_free(esi_map_take(&table, table.root->key));
     pthread_mutex_unlock(&lock);

@@ -21,11 +21,15 @@ struct esi_setting_read {
     struct esi_versioned_rule {
         es_atom version; /* 0: there is no rule */
         struct esi_setting_rule rule;
-    } rules[2]; /* of the current version, and of the last other one, in any order */
+        bool is_optional; /* the reader has also called es_application_env(), which accepts a missing key */
+    } rules[2];           /* of the current version, and of the last other one, in any order */
 };
 
 /* Records a read of the caller, whose rule is rules[0]. `current` is the current version. ES_ENOMEM. */
 es_err esi_setting_reads_add(const struct esi_setting_read *read, es_atom current);
+
+/* Was `version` the current one at the first read? */
+bool esi_setting_reads_began_in(es_atom version);
 
 /* Replaces `*read` by the next entry. All zero stands before the first. False: there is none. */
 bool esi_setting_reads_next(struct esi_setting_read *read);
@@ -33,7 +37,7 @@ bool esi_setting_reads_next(struct esi_setting_read *read);
 /* The same, but only for one setting. */
 bool esi_setting_reads_next_of(es_atom application, es_atom key, struct esi_setting_read *read);
 
-/* Does a process still live that has made this read? */
+/* Does `process` still live? Other readers may outlive it. */
 bool esi_setting_read_is_held(const struct esi_setting_read *read);
 
 #endif

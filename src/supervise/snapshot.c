@@ -217,7 +217,8 @@ static struct esi_child_summary summary_read(const struct esi_child_summary *sum
                                       .restarted_ns = PUBLISHED(summary->restarted_ns),
                                       .backoff_ms = PUBLISHED(summary->backoff_ms),
                                       .is_supervisor = PUBLISHED(summary->is_supervisor),
-                                      .is_isolated = PUBLISHED(summary->is_isolated)};
+                                      .is_isolated = PUBLISHED(summary->is_isolated),
+                                      .is_permanent = PUBLISHED(summary->is_permanent)};
 }
 
 bool esi_sup_read(es_pid pid, struct esi_sup_snapshot *out)
@@ -255,6 +256,30 @@ static void child_read(const struct esi_sup_entry *entry, struct esi_child *chil
     out->summary.restarts = PUBLISHED(child->restarts);
     if (PUBLISHED(list->last_restarted) != child->number)
         out->summary.restarted_ns = 0;
+}
+
+static bool entry_has_permanent_child(const struct esi_sup_entry *entry, es_pid pid)
+{
+    if (entry->flags.strategy == ES_SIMPLE_ONE_FOR_ONE)
+        return PUBLISHED(entry->children->unnamed.is_permanent);
+    ESI_LIST_EACH(it, &entry->children->order)
+    {
+        struct esi_child_snapshot child;
+        child_read(entry, ESI_CHILD_OF(it), &child);
+        if (child.last_pid.id == pid.id)
+            return child.summary.is_permanent;
+    }
+    return false;
+}
+
+bool esi_sup_has_permanent_child(es_pid pid, es_pid child)
+{
+    struct esi_sup_entry *entry = entry_lock(pid);
+    if (!entry)
+        return false;
+    const bool is_permanent = entry_has_permanent_child(entry, child);
+    entry_unlock(entry);
+    return is_permanent;
 }
 
 /* Copies the next children whose numbers are below `*end`. `*end` -1: begins with the first one. */

@@ -101,6 +101,9 @@ struct esi_child_snapshot {
 /* Reads a supervisor. False: `pid` is none. */
 bool esi_sup_read(es_pid pid, struct esi_sup_snapshot *out);
 
+/* Is `pid` a supervisor that restarts `child`, which it has started, after any exit? */
+bool esi_sup_has_permanent_child(es_pid pid, es_pid child);
+
 /* Calls `visit` for the children of `pid` in their order, until it returns false. The supervisor runs
  * meanwhile. `visit` must not call this function. */
 void esi_sup_read_children(es_pid pid, bool (*visit)(const struct esi_child_snapshot *child, void *context),

@@ -6,10 +6,14 @@
 #include <engset/sql.h>
 #endif
 
-ES_ATOMS(get, lazy, mode, poison, hang, hold, spawn, count, refresh, later, entity);
+ES_ATOMS(get, lazy, mode, poison, hang, hold, spawn, count, refresh, later, entity, quota, leave, quit,
+         notify, events);
 
 #ifndef LIMIT_MAX
 #define LIMIT_MAX 100
+#endif
+#ifndef SIZE_LIMIT
+#define SIZE_LIMIT 100
 #endif
 
 static int64_t limit_read(void)
@@ -40,20 +44,48 @@ typedef struct {
 static es_answer till_init(till_state *self, es_term args)
 {
     self->is_fragile = es_is(args, es_am_true);
-    es_setting_int("app", "size", 1, 100);
+    es_setting_int("app", "size", 1, SIZE_LIMIT);
     limit_read();
     return es_ok();
 }
 
 static void till_configure(till_state *self)
 {
+    es_term value;
     self->limit = limit_read();
+    if (es_application_env("app", quota, &value) == ES_OK)
+        es_setting_int("app", "quota", 1, 100);
     es_must(es_send(es_self(), refresh));
     if (self->is_fragile && mode_is(poison))
         es_exit(poison);
     if (self->is_fragile && mode_is(hang))
         file_hold();
+    if (self->is_fragile && mode_is(quit))
+        es_exit(es_am_normal);
 }
+
+typedef struct {
+    es_atom reason;
+} guest_state;
+
+static es_answer guest_init(guest_state *self, es_term args)
+{
+    self->reason = es_is(args, es_am_shutdown) ? es_am_shutdown : es_am_normal;
+    es_setting_int("app", "seats", 1, 100);
+    return es_ok();
+}
+
+static void guest_configure(guest_state *self)
+{
+    if (mode_is(leave))
+        es_exit(self->reason);
+}
+
+static es_answer guest_call(guest_state *self, es_term request, es_from from)
+{
+    return es_stop_reply(es_am_normal, es_am_ok);
+}
+ES_SERVER(guest, guest_state, .init = guest_init, .configure = guest_configure, .call = guest_call);
 
 static es_answer till_info(till_state *self, es_term message)
 {
@@ -78,6 +110,8 @@ static es_answer till_call(till_state *self, es_term request, es_from from)
             ES_TUPLE(limit_read(), es_setting_text("app", "token"), es_setting_bool("app", "is_open")));
     if (es_is(request, hold))
         file_hold();
+    if (es_is(request, notify))
+        es_must(es_event_notify(events, hold));
     if (!es_is(request, spawn))
         return es_reply(self->limit);
     int64_t sum = 0;
@@ -122,6 +156,18 @@ static es_step door_open(int64_t *self, const es_event *event)
 }
 ES_STATEM(door, int64_t, .states = ES_STATES(door_open), .configure = limit_configure);
 
+static es_step lock_open(int *self, const es_event *event)
+{
+    file_hold();
+    es_must(es_reply_to(event->from, es_am_ok));
+    return es_keep_state();
+}
+
+static void lock_terminate(int *self, es_term reason, es_term state)
+{
+}
+ES_STATEM(lock, int, .states = ES_STATES(lock_open), .terminate = lock_terminate);
+
 static void session_configure(int64_t *self)
 {
     es_connection_write(limit_read() == 7 ? "seven\n" : "other\n");
@@ -140,7 +186,13 @@ static void watcher_configure(int64_t *self)
 {
     es_log(ES_LOG_NOTICE, "the event handler has %lld", (long long)limit_read());
 }
-ES_EVENT_HANDLER(watcher, int64_t, .configure = watcher_configure);
+
+static es_answer watcher_event(int64_t *self, es_term event)
+{
+    file_hold();
+    return es_ok();
+}
+ES_EVENT_HANDLER(watcher, int64_t, .configure = watcher_configure, .event = watcher_event);
 
 static es_err watcher_add(void)
 {
@@ -193,6 +245,12 @@ ES_ENTITIES(accounts, .server = &account_server, .stored_version = 1, .settings 
     {                                        \
         .id = "accounts", ES_START(accounts) \
     }
+#elif defined HAS_POOL
+ES_POOL(guests, .worker = &guest, .size = 1);
+#define MORE                             \
+    {                                    \
+        .id = "guests", ES_START(guests) \
+    }
 #else
 #define MORE
 #endif
@@ -204,14 +262,19 @@ static es_answer root_init(es_supervisor_spec *spec, es_term args)
 }
 
 /* A second restart stops the node. */
-ES_SUPERVISOR(root, .init = root_init, .intensity = 1, .period_s = 3600,
-              ES_CHILDREN({.id = "till", ES_START(till, .name = "till")},
-                          {.id = "fragile", ES_START(till, .name = "fragile", .args = "true")},
-                          {.id = "fragile2", ES_START(till, .name = "fragile2", .args = "true")},
-                          {.id = "idler", ES_START(idler, .name = "idler")}, {.id = "gate", ES_START(gate)},
-                          {.id = "door", ES_START(door, .name = "door")}, MORE));
+ES_SUPERVISOR(
+    root, .init = root_init, .intensity = 1, .period_s = 3600,
+    ES_CHILDREN(
+        {.id = "till", ES_START(till, .name = "till")},
+        {.id = "fragile", ES_START(till, .name = "fragile", .args = "true")},
+        {.id = "fragile2", ES_START(till, .name = "fragile2", .args = "true")},
+        {.id = "idler", ES_START(idler, .name = "idler")}, {.id = "gate", ES_START(gate)},
+        {.id = "guest", ES_START(guest, .name = "guest", .args = "normal"), .restart = ES_TRANSIENT},
+        {.id = "guest2", ES_START(guest, .name = "guest2", .args = "shutdown"), .restart = ES_TRANSIENT},
+        {.id = "lock", ES_START(lock, .name = "lock")}, {.id = "door", ES_START(door, .name = "door")},
+        MORE));
 ES_APPLICATION(app, .version = VERSION, .supervisor = &root, .setup = app_setup, .reads_environment = true,
                ES_PHASES({"watch", watcher_add}),
                .env =
                    "#{limit => 1, size => 1, seed => 1, phase => 1, width => 1, is_open => true, database => "
-                   "\"a.db\", listens => 1}");
+                   "\"a.db\", listens => 1, seats => 1}");

@@ -96,6 +96,19 @@ class Values(Case):
                          {'size': 'the init of till', 'seed': '.setup', 'phase': '.setup', 'width': 'the init of root'})
         self.assertEqual(self.limits(), {'7'})
 
+    def test_it_names_such_a_key_until_the_last_reader_has_exited(self):
+        self.begin()
+        warning = 'seats needs a restart to reach the init of guest'
+        self.call('guest')
+        self.assertIn(warning, self.reload('seats => 2'))
+        self.call('guest2')
+        self.assertNotIn(warning, self.reload('seats => 3'))
+
+    def test_an_optional_key_is_checked_and_may_be_removed(self):
+        self.begin('quota => 5')
+        self.assertIn('app.quota is 0', self.reload('quota => 0', '--dry-run', status=1))
+        self.assertIn('quota is removed', self.reload(''))
+
     def test_it_names_the_keys_of_the_environment_and_of_the_command_line(self):
         self.env.update(LIMIT='9', APP_SIZE='3', APP_SEED='3')
         self.begin('', '--set-env', 'app.limit=LIMIT', '--set', 'app.phase=3', '--set', 'app.other=3')
@@ -120,6 +133,19 @@ class Processes(Case):
         self.reload('limit => 7')
         self.assertEqual(self.limits(), {'7'})
 
+    def test_a_configure_may_end_its_process_unless_that_is_permanent(self):
+        self.begin()
+        self.reload('limit => 7, mode => leave')
+        self.assertNotIn('guest', self.do('ps'))
+        self.assertRegex(self.reload('limit => 8, mode => quit', status=1), 'fragile.*it is permanent')
+        self.soon(lambda: all(self.do('call', name, 'get', status=None).strip() == '7' for name in TILLS))
+
+    def test_the_worker_of_a_pool_is_permanent(self):
+        self.build(1, SOURCE, '-DHAS_POOL')
+        self.begin()
+        self.assertIn('it is permanent', self.reload('limit => 7, mode => leave', status=1))
+        self.assertEqual(self.limits(), {'5'})
+
     def test_more_processes_than_the_preview_takes_get_the_values(self):
         self.begin()
         self.assertEqual(self.call('till', 'spawn'), '1000')
@@ -132,25 +158,34 @@ class Processes(Case):
         with socket.create_connection(('127.0.0.1', port), PATIENCE_S) as client, client.makefile() as lines:
             self.assertEqual(lines.readline(), 'other\n')
             self.reload('limit => 7')
-            self.assertEqual([lines.readline(), lines.readline()], ['seven\n'] * 2)
+            self.assertEqual([lines.readline() for _ in range(3)], ['seven\n', 'other\n', 'seven\n'])
             client.sendall(b'hello\n')
             self.assertEqual(lines.readline(), 'echo\n')
 
     def test_only_a_busy_process_with_a_configure_fails_it(self):
         self.begin()
-        caller = self.hold('call', 'app', 'idler', 'hold')
-        self.reload('limit => 6')
-        self.release(caller)
+        for name, limit in ('idler', 4), ('lock', 6):
+            caller = self.hold('call', 'app', name, 'hold')
+            self.reload(f'limit => {limit}')
+            self.release(caller)
         caller = self.hold('call', 'app', 'fragile', 'hold')
         self.assertIn('raise --timeout', self.reload('limit => 7', '--timeout', 1, status=1))
         self.release(caller)
         self.assertEqual(self.limits(), {'6'})
+
+    def test_a_busy_event_manager_fails_it_only_for_a_key_of_a_handler(self):
+        self.begin()
+        caller = self.hold('call', 'app', 'till', 'notify')
+        self.reload('limit => 5, quota => 5')
+        self.assertRegex(self.reload('limit => 7', '--timeout', 1, status=1), 'events.*raise --timeout')
+        self.release(caller)
 
     def test_other_code_sees_no_value_early_and_a_kill_of_the_handler_undoes_the_preview(self):
         self.begin('limit => 5, token => "a"')
         self.write('limit => 7, token => "a", mode => hang')
         command = self.hold('reload', 'app', '--timeout', PATIENCE_S)
         self.assertRegex(self.call('till', 'lazy'), r'^\{5,')
+        self.assertEqual(self.call('till'), '5')  # it has passed the preview
         self.do('kill', re.search(r'<(0\.\d+\.\d+)>', self.do('ps', 'release handler'))[1])
         command.communicate(timeout=PATIENCE_S)
         self.assertEqual(command.returncode, 1)
@@ -164,11 +199,11 @@ class Processes(Case):
 class Versions(Case):
     def setUp(self):
         super().setUp()
-        self.build(2, SOURCE, '-DLIMIT_MAX=1000')
+        self.build(2, SOURCE, '-DLIMIT_MAX=1000', '-DSIZE_LIMIT=10')
         self.begin()
 
     def test_a_trial_and_a_canary_reject_it(self):
-        canary = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'door', '--step-seconds', 1000)
+        canary = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'door', '--accept-loss', 'root/door', '--step-seconds', 1000)
         self.soon(lambda: 'proxy: 0 %' in self.log())
         self.assertIn('another command is under way', self.reload('limit => 7', status=1))
         self.do('rollback', 2)
@@ -183,9 +218,33 @@ class Versions(Case):
         self.assertIn('from 1 to 100\n', self.reload('limit => 500', status=1))
         self.do('upgrade', 2, '--again')
         self.do('promote')
-        self.assertIn('app.size is 0', self.reload('limit => 500, size => 0', status=1))  # only the init of version 1 has read it
         self.reload('limit => 500')
         self.assertEqual(self.limits(), {'500'})
+
+    def test_a_key_that_only_another_version_has_read_needs_a_restart(self):
+        self.reload('size => 2')
+        self.do('upgrade', 2)
+        self.do('promote')
+        for size in 50, 500:  # valid in version 1, and in neither
+            self.assertRegex(self.reload(f'size => {size}', status=1), '(?s)! app: the setting size .*cannot be checked.*NODE 2 --restart')
+        self.reload('size => 2')
+        self.call('till', 'spawn')  # runs the init of version 2
+        self.assertIn('from 1 to 10\n', self.reload('size => 50', status=1))
+        self.reload('size => 10')
+
+    def test_after_a_rollback_to_the_first_version_the_keys_of_a_later_one_may_change(self):
+        self.reload('token => "a"')
+        self.do('upgrade', 2)
+        self.call('till', 'lazy')
+        self.do('rollback', 2)
+        self.assertIn('token changes', self.reload('token => "b"'))
+
+    def test_a_key_that_the_running_version_does_not_read_may_be_removed(self):
+        self.reload('token => "a"')
+        self.call('till', 'lazy')
+        self.do('upgrade', 2)
+        self.do('promote')
+        self.assertIn('token is removed', self.reload(''))
 
     def test_the_values_survive_an_upgrade_and_a_rollback_restores_those_of_its_version(self):
         self.reload('limit => 7')
@@ -252,7 +311,7 @@ class Library(Case):
             self.assertEqual(self.post(), status)
 
     def test_a_misspelt_key_fails_a_start_a_reload_and_an_upgrade_unless_it_is_declared(self):
-        cause = 'app.databse: did you mean app.database?'  # that key has a default
+        cause = "app.databse: did you mean app.database? If the key is the program's own, also set app.database,"  # that key has a default
         self.write('nodes => [], databse => "b.db"')
         self.assertIn(cause, self.do('run', '--config', 'config', status=1))
         self.assertEqual(list(self.home.glob('*.db')), [])
@@ -261,6 +320,7 @@ class Library(Case):
         self.build(2, SOURCE, *self.flags)
         self.assertIn(cause, self.do('upgrade', 2, '--reload-config', status=1))
         self.reload('nodes => [], listens => 3')
+        self.reload('nodes => [], databse => "b.db", database => "a.db"')
 
     def test_a_store_takes_an_unexpanded_variable_only_as_the_name_of_an_existing_file(self):
         self.build(1, SOURCE, '-DHAS_ENTITIES')

@@ -7,19 +7,26 @@
  *
  * A .configure may still crash on a value that has passed. If all code saw that value, each restart would crash too,
  * and the supervisors would stop the node. So in the preview the processes run .configure one at a time, and only that
- * callback sees the new values. The first crash ends the reload, and that process restarts with the old ones.
+ * callback sees the new values. The first crash ends the reload, and that process restarts with the old ones. A process
+ * that passes returns to the old values before its next message, since a later one may still fail.
  *
- * Afterwards each process runs .configure again, with the values that hold. That undoes a failed preview. It also
- * serves a callback that has left the reading to a later message, or to another process. */
+ * Afterwards each process runs .configure again, with the values that hold. That also serves a callback that has left
+ * the reading to a later message, or to another process. */
+#include <engset/event.h>
 #include <stdio.h>
+#include <string.h>
 #include "behaviour/retry.h"
 #include "proc/node/hooks.h"
+#include "proc/process/kin.h"
 #include "proc/process/memory.h"
+#include "proc/schedule/schedule.h"
 #include "supervise/reconfigure.h"
 #include "supervise/setting_reads.h"
+#include "supervise/snapshot.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/command/transition.h"
 #include "upgrade/plan/print.h"
+#include "upgrade/plan/rules.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/reload.h"
 #include "upgrade/steps/certificates.h"
@@ -28,6 +35,44 @@
 #include "upgrade/trial/trial.h"
 
 enum { PREVIEWS_MAX = 64 }; /* for each behaviour: there may be a million connections */
+
+/* ---- processes ---- */
+
+/* Returns the behaviour of `pid` in the version that it runs, or NULL. */
+static const struct esi_part *process_find_part(es_pid pid)
+{
+    es_info info;
+    if (!es_process_info(pid, &info))
+        return NULL;
+    const struct esi_version *version = esi_version_at((uintptr_t)info.function);
+    return version ? esi_version_part_by_main(version, info.function) : NULL;
+}
+
+static bool behaviour_has_process(es_atom behaviour)
+{
+    uint64_t cursor = 0;
+    for (struct esi_kin process; esi_kin_next(&cursor, &process);) {
+        const struct esi_part *part = process_find_part(process.pid);
+        if (part && strcmp(part->name, es_atom_text(behaviour)) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Such a process must not end in its .configure. Each restart would end there too, until the node stops. */
+static bool process_is_permanent(es_pid pid)
+{
+    es_info info;
+    if (!es_process_info(pid, &info))
+        return false;
+    const struct esi_part *parent = process_find_part(info.parent);
+    if (parent && parent->kind == ESI_PART_POOL)
+        return true;
+    esi_enter();
+    const bool is_permanent = esi_sup_has_permanent_child(info.parent, pid);
+    esi_leave();
+    return is_permanent;
+}
 
 /* ---- one key ---- */
 
@@ -39,15 +84,17 @@ struct change {
 #define EACH_READ(read, change) \
     for (struct esi_setting_read read = {0}; esi_setting_reads_next_of((change)->name, (change)->key, &read);)
 
-/* Checks the value against the rules of the current version, or else of the others. `*count` counts the rules. */
-static es_err change_check_rules(const struct change *change, bool of_current, int *count)
+/* Checks the value against the rules of the current version. */
+static es_err change_check(const struct change *change)
 {
+    const bool is_removed = es_is_none(change->setting.value);
     EACH_READ(read, change)
     {
         for (const struct esi_versioned_rule *slot = read.rules; slot < read.rules + 2; slot++) {
-            if (!slot->version.w || es_atom_equal(slot->version, esi_version_current->atom) != of_current)
+            if (!es_atom_equal(slot->version, esi_version_current->atom))
                 continue;
-            ++*count;
+            if (is_removed && slot->is_optional)
+                continue;
             const es_err error = esi_setting_check(es_atom_text(change->name), es_atom_text(change->key),
                                                    &change->setting, slot->rule);
             if (error != ES_OK)
@@ -57,15 +104,26 @@ static es_err change_check_rules(const struct change *change, bool of_current, i
     return ES_OK;
 }
 
-/* An upgrade runs no init, so only an earlier version may have read the key. The current one may have dropped it,
- * though, and then it may be removed. */
-static es_err change_check(const struct change *change)
+/* An upgrade runs no init, so only an earlier version may have a rule for the key. That says nothing about the rule of
+ * the current one, whose init may fail at the next restart of a process, and stop the node. The first version
+ * has run its own inits, so after a rollback to it the reads of later versions mean nothing. */
+static bool change_has_unknown_rule(const struct change *change)
 {
-    int count = 0;
-    const es_err error = change_check_rules(change, true, &count);
-    if (count > 0 || es_is_none(change->setting.value))
-        return error;
-    return change_check_rules(change, false, &count);
+    if (esi_setting_reads_began_in(esi_version_current->atom))
+        return false;
+    bool has_other_rule = false;
+    EACH_READ(read, change)
+    {
+        if (read.time == ESI_READ_BY_LIBRARY)
+            continue;
+        for (const struct esi_versioned_rule *slot = read.rules; slot < read.rules + 2; slot++) {
+            if (es_atom_equal(slot->version, esi_version_current->atom))
+                return false;
+            if (slot->rule.type != ESI_SETTING_ANY)
+                has_other_rule = true;
+        }
+    }
+    return has_other_rule;
 }
 
 /* Does any process read the key again, or one of this behaviour? */
@@ -79,13 +137,21 @@ static bool change_is_read_later(const struct change *change, es_atom behaviour)
     return false;
 }
 
+/* The table has only one of the readers, but each process of a behaviour has run its init. */
+static bool read_has_holder(const struct esi_setting_read *read)
+{
+    if (esi_setting_read_is_held(read))
+        return true;
+    return read->time == ESI_READ_IN_INIT && behaviour_has_process(read->behaviour);
+}
+
 /* Names those who keep the old value. That is certain only for the library. */
 static void change_add_holders(const struct change *change, struct esi_upgrade_plan *plan)
 {
     const char *name = es_atom_text(change->name), *key = es_atom_text(change->key);
     EACH_READ(read, change)
     {
-        if (read.time == ESI_READ_LATER || !esi_setting_read_is_held(&read))
+        if (read.time == ESI_READ_LATER || !read_has_holder(&read))
             continue;
         if (read.time == ESI_READ_BY_LIBRARY) {
             if (esi_reload_is_http_limit(change->key))
@@ -116,7 +182,16 @@ static es_err change_add(es_atom name, es_atom key, struct esi_upgrade_plan *pla
         const char *verb = is_new ? "is new" : "changes";
         esi_plan_add(plan, ESI_PLAN_UPDATE, application, es_atom_text(key), 0, "the setting %s %s",
                      es_atom_text(key), is_removed ? "is removed" : verb);
-        change_add_holders(&change, plan);
+        /* The current version may have dropped the key, and then it must be possible to remove it. */
+        if (!is_removed && change_has_unknown_rule(&change)) {
+            esi_plan_add(
+                plan, ESI_PLAN_PENDING, application, es_atom_text(key), 0,
+                "the setting %s needs a restart: only another version has read it, so it cannot be checked",
+                es_atom_text(key));
+            plan->needs_new_node = true;
+        } else {
+            change_add_holders(&change, plan);
+        }
     }
     es_drop(old.owner);
     es_drop(change.setting.owner);
@@ -156,19 +231,37 @@ static es_err reload_check(struct esi_upgrade_plan *plan)
         plan->to->name);
 }
 
+/* Neither the handlers of an event manager nor their callbacks are visible from here. But each handler has run its
+ * .configure when it was added, so the table of reads shows whether the changes concern any of them. */
+static bool reload_concerns_event_handlers(void)
+{
+    const es_atom manager = {esi_value_of_name(es_event_manager.name)};
+    es_term name_and_key, entry;
+    struct change change = {0};
+    for (size_t i = 0; es_map_at(esi_reload_changes(), i, &name_and_key, &entry); i++) {
+        if (es_match(name_and_key, ES_TUPLE(&change.name, &change.key)) &&
+            change_is_read_later(&change, manager))
+            return true;
+    }
+    return false;
+}
+
 static es_err reload_preview(struct esi_upgrade_plan *plan, int64_t timeout_ms)
 {
     char process[ESI_DESCRIPTION_BYTES];
     int *counts = esi_plan_alloc(plan, (plan->to->part_count + 1) * sizeof *counts);
     es_pid pid;
     size_t part_index;
+    const bool concerns_handlers = reload_concerns_event_handlers();
     esi_reload_begin_preview();
     for (uint64_t cursor = 0; esi_reload_next_process(&cursor, &pid, &part_index);) {
         if (counts[part_index] == PREVIEWS_MAX)
             continue;
+        if (plan->to->parts[part_index]->kind == ESI_PART_HANDLER && !concerns_handlers)
+            continue;
         counts[part_index]++;
         esi_process_describe(pid, process, sizeof process);
-        const es_err error = esi_reconfigure_preview(pid, timeout_ms);
+        const es_err error = esi_reconfigure_preview(pid, !process_is_permanent(pid), timeout_ms);
         if (error != ES_OK)
             return esi_fail_within(error, "%s", process);
     }

@@ -112,7 +112,7 @@ static void settings_note_read(const char *name, es_atom key, struct esi_setting
         .behaviour = {gen ? esi_value_of_name(gen->behaviour->name) : 0},
         .time = rule.type == ESI_SETTING_OF_LIBRARY ? ESI_READ_BY_LIBRARY : settings_time_of_read(gen),
         .process = es_self(),
-        .rules = {{version->atom, rule}},
+        .rules = {{version->atom, rule, .is_optional = rule.type == ESI_SETTING_ANY}},
     };
     if (esi_setting_reads_add(&read, current->atom) != ES_OK)
         es_exit(es_am_system_limit);
