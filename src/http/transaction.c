@@ -8,6 +8,8 @@
 
 #include "base/list.h"
 
+enum { MARGIN_MS = 100 }; /* for the extension to reach the connection */
+
 ES_ATOMS(missing_commit);
 
 static bool request_has_sent_success(const es_http *r)
@@ -28,7 +30,7 @@ static void request_notify_connection(const es_http *r)
 }
 
 /* The handler has chosen its status with the knowledge of each earlier failure, so only later ones count. */
-void esi_http_transaction_notify(struct esi_transaction_observer *observer, enum esi_transaction_event event)
+static void observer_notify(struct esi_transaction_observer *observer, enum esi_transaction_event event)
 {
     es_http *r = ESI_CONTAINER_OF(observer, es_http, transactions.observer);
     r->transactions.open_count += event == ESI_TRANSACTION_BEGAN ? 1 : -1;
@@ -39,6 +41,30 @@ void esi_http_transaction_notify(struct esi_transaction_observer *observer, enum
         r->transactions.outcome = ESI_HTTP_COMMIT_NOT_AWAITED;
     if (request_has_sent_success(r))
         request_notify_connection(r);
+}
+
+static int64_t observer_deadline_ns(struct esi_transaction_observer *observer)
+{
+    const es_http *r = ESI_CONTAINER_OF(observer, es_http, transactions.observer);
+    if (r->state == ESI_HTTP_ENDED) /* the connection takes no more commands */
+        return 0;
+    if (r->start.deadline_ns == INT64_MAX)
+        return INT64_MAX;
+    return r->start.deadline_ns - (int64_t)MARGIN_MS * ESI_HTTP_NS_PER_MS;
+}
+
+/* A failure ends the request, which the handler learns when it responds. */
+static void observer_extend(struct esi_transaction_observer *observer, int64_t time_ns)
+{
+    es_http *r = ESI_CONTAINER_OF(observer, es_http, transactions.observer);
+    (void)esi_http_command(r, es_lend(ES_TUPLE(extend, time_ns)));
+}
+
+void esi_http_transaction_init(es_http *r)
+{
+    r->transactions.observer.notify = observer_notify;
+    r->transactions.observer.deadline_ns = observer_deadline_ns;
+    r->transactions.observer.extend = observer_extend;
 }
 
 void esi_http_transaction_on_response(es_http *r)

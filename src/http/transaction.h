@@ -5,8 +5,8 @@
 
 #include "http/request.h"
 
-/* The `notify` of a request's observer. */
-void esi_http_transaction_notify(struct esi_transaction_observer *observer, enum esi_transaction_event event);
+/* Sets the functions of the request's observer. */
+void esi_http_transaction_init(es_http *request);
 
 /* Call it after the command `respond`, if a transaction is open. */
 void esi_http_transaction_on_response(es_http *request);

@@ -23,11 +23,12 @@ struct checkpointer {
 static void checkpointer_announce_phase(struct checkpointer *self)
 {
     const int64_t end_ns = self->hold.end_ns;
+    const int64_t idle_ms = self->idle_ms == ES_INFINITY ? INT64_MAX : self->idle_ms;
+    const int64_t long_ns = MIN(idle_ms / 2, ESI_SQLITE_DRAIN_MS + ESI_SQLITE_GAP_MS) * ESI_SQL_NS_PER_MS;
     if (self->hold.phase == ESI_SQLITE_DRAIN)
-        self->readers_end_ns =
-            esi_sql_deadline_in_ms(self->idle_ms == ES_INFINITY ? ES_INFINITY : self->idle_ms / 2);
+        self->readers_end_ns = es_now_ns() + long_ns;
     const int64_t readers_ns = self->hold.holds_readers ? MIN(end_ns, self->readers_end_ns) : 0;
-    es_must(es_cast(self->pool, ES_TUPLE(hold_readers, readers_ns)));
+    es_must(es_cast(self->pool, ES_TUPLE(hold_readers, readers_ns, long_ns)));
     if (self->hold.phase == ESI_SQLITE_GAP)
         es_must(es_cast(self->pool, ES_TUPLE(hold, end_ns)));
 }

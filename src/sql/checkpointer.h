@@ -1,9 +1,10 @@
 /* sql/checkpointer.h - the process that lets SQLite restart a long write-ahead log.
  *
  * It casts to the pool:
- *   {hold, UntilNs}           delay writers until then, or until this process exits
- *   {hold_readers, UntilNs}   the same for new readers; a later cast replaces the time
- *   {pinned, Frames}          holds do not help, so tell `engset doctor` */
+ *   {hold, UntilNs}                  delay writers until then, or until this process exits
+ *   {hold_readers, UntilNs, LongNs}  the same for new readers; a later cast replaces the time, and 0 begins a new
+ *                                    measurement. A read that has lasted LongNs must not wait for a held one any more
+ *   {pinned, Frames}                 holds do not help, so tell `engset doctor` */
 #ifndef SQL_CHECKPOINTER_H
 #define SQL_CHECKPOINTER_H
 

@@ -336,7 +336,7 @@ SQL_STORY(a_store_warns_of_a_long_reader_and_its_commits_succeed)
 
 static void expect_watch(void)
 {
-    EXPECT_NEXT(CAST(hold_readers, 0));
+    EXPECT_NEXT(CAST(hold_readers, 0, ES_ANY));
 }
 
 SQL_STORY(a_long_reader_causes_a_warning_and_no_hold_and_the_log_shrinks_after_it)
@@ -388,7 +388,7 @@ static int64_t drain_await(sqlite3 *reader)
     sqlite3 *writer = connection_open();
     for (int64_t until_ns = 0;;) {
         es_sleep(SLOW_READ_MS);
-        while (until_ns == 0 && got_within(CAST(hold_readers, &until_ns), 0))
+        while (until_ns == 0 && got_within(CAST(hold_readers, &until_ns, ES_ANY), 0))
             continue;
         if (until_ns)
             return until_ns;

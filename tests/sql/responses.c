@@ -1,6 +1,8 @@
 /* responses.c - an HTTP handler's success needs the commit of its transaction. The clock is virtual. */
 #include <engset/sql.h>
 #include "../http/simulated_client.h"
+#include "bounds.h"
+#include "sql/checkpointer.h"
 
 #define TABLES                                                                                              \
     "CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (a INTEGER REFERENCES a DEFERRABLE INITIALLY " \
@@ -10,6 +12,7 @@
 
 ES_SQL(database, .address = "never_created.db", .size = 1, .transaction_idle_ms = ES_INFINITY,
        ES_MIGRATIONS({1, .sql = TABLES}));
+ES_ATOM(pool, "database/pool");
 ES_SQL(other, .address = "never_created_either.db", .size = 1);
 
 /* ---- the site: a handler runs the steps of `script`, and ignores each error ---- */
@@ -27,6 +30,10 @@ static void step_run(es_http *request, const char *step)
         es_exit(es_am_normal);
     else if (strcmp(step, "pause") == 0)
         es_sleep(SECOND);
+    else if (strcmp(step, "short pause") == 0)
+        es_sleep(SECOND / 2);
+    else if (strcmp(step, "hold") == 0)
+        es_must(es_cast(pool, ES_TUPLE(hold_readers, es_deadline_in_ms(3 * SECOND), INT64_MAX)));
     else if (strcmp(step, "hang") == 0)
         es_sleep(60 * SECOND);
     else if (es_sql_run(*step == '+' ? &other : &database, SECOND, step + (*step == '+'), es_nil(), NULL) !=
@@ -121,6 +128,18 @@ SIMULATED_STORY(a_success_becomes_500_if_its_transaction_then_fails, "")
     EXPECT_INT(status_of("+BEGIN," WRONG_WRITE "200,COMMIT,+COMMIT"), 500);
     EXPECT_INT(status_of("+BEGIN," WRONG_WRITE "200,+COMMIT,COMMIT"), 500);
     EXPECT_INT(row_count(), 0);
+}
+
+/* The time limit is 5 s, and each read is held for 0.75 s, or for most of the time that is left. */
+SIMULATED_STORY(a_handler_gets_back_the_time_for_which_its_reads_were_held, "")
+{
+    start();
+    EXPECT_INT(status_of("BEGIN DEFERRED,pause,COMMIT,200"), 200); /* a slow read */
+    const int64_t begin_ns = es_now_ns();
+    EXPECT_INT(status_of("hold,SELECT 1,SELECT 2,pause,pause,pause,pause,200"), 200);
+    EXPECT_COMPARE(es_now_ns() - begin_ns, >, 5400 * INT64_C(1000000));
+    EXPECT_INT(status_of("pause,pause,pause,pause,short pause,hold,SELECT 3,200"), 200);
+    EXPECT_INT(status_of("hold,SELECT 4,pause,pause,pause,pause,pause,short pause,200"), 503);
 }
 
 static int64_t error_count;
