@@ -5,6 +5,8 @@
 #include "entity/server/directory.h"
 #include "fleet.h"
 
+ES_ATOMS(not_done);
+
 enum { SHARDS = 4, KEY = 1, IDLE_MS = 20000 };
 
 /* Of w->values. The fences follow them. */
@@ -186,20 +188,37 @@ SCRIPT(an_entity_whose_row_is_unchanged_stays_and_does_not_grow_also_after_a_res
     on(1, reads_without_growth, 0);
 }
 
+static void fails_to_call_pid(void)
+{
+    es_term reason;
+    REQUIRE(es_try_call(entity, es_am_undefined, ES_INFINITY, &reason), ==, ES_ECLOSED);
+    REQUIRE(es_match(reason, ES_TUPLE(not_done, ES_ANY)), ==, true);
+}
+
 static void fails_to_read(void)
 {
     REQUIRE(client_operate(&w->history, KEY, false, L), ==, NOT_DONE);
 }
 
-SCRIPT(a_read_that_the_store_cannot_confirm_is_not_done, 1)
+static void keeps_entity(void)
+{
+    const es_pid before = entity;
+    finds_entity();
+    REQUIRE(entity.id, ==, before.id);
+}
+
+SCRIPT(a_read_that_the_store_cannot_confirm_is_not_done_and_its_entity_stays, 1)
 {
     on(1, starts_alone, 0);
     on(1, appends, 0);
+    on(1, finds_entity, 0);
     store_set_down(true);
     on(1, fails_to_read, 0);
+    on(1, fails_to_call_pid, 0);
     store_set_down(false);
     es_sleep(3000);
     on(1, reads_length, 1);
+    on(1, keeps_entity, 0);
 }
 
 /* After a lost connection the writer raises the fence of a shard that has no row yet. */
