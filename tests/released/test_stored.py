@@ -89,6 +89,20 @@ class Stored(nodes.NodeCase):
             program = self.compile(source, 'engset', engset=built_with)
             self.assertEqual(os_process.run(program, file, 'pay', env=self.env | run_with.env).stdout, f'{{paid,{500 * turn}}}')
 
+    def test_an_upgrade_from_a_module_of_0_8_cannot_renumber_an_enumerator(self):
+        """That module has no ES_ENUM(), so the record lacks its enumerators."""
+        source = samples_with('orders.c')[-1] / 'orders.c'
+        last = releases.Engset.installed(releases.install(BUILD))
+        for version, (engset, *macros) in enumerate([(last,), (TODAY, '-DSTAGES=OPEN,HELD,PAID'), (TODAY, '-DSTAGES=OPEN,PAID,HELD', '-DMORE=tip')], 1):
+            module = self.compile(source, 'engset-module', engset=engset, macros=['-g', f'-DVERSION="{version}"', *macros])
+            nodes.put_version(self.home / 'app' / str(version), module)
+        self.run_release('app')
+        self.engset('call', 'app', 'service/orders/host', '{call, 1, pay, 60000}')
+        self.assertIn('PAID, which changes from 1 to 2', self.engset('upgrade', 'app', 2, status=1))
+        for command in ['upgrade', 'app', 3], ['rollback', 'app']:
+            self.engset(*command)
+            self.assertIn('{paid,500}', self.engset('call', 'app', 'service/orders/host', '{call, 1, show, 60000}'))
+
     def run_directory(self, samples, *files):
         """Starts a node in a release directory with these files, and the versions 1 to 4."""
         directory = pathlib.Path(tempfile.mkdtemp(dir=self.home))

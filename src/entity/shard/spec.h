@@ -15,6 +15,9 @@ ES_CHECKED es_err esi_entities_check_change(const es_behaviour *from, const es_b
 /* The same if `to` is the older version. Its arrays may be shorter. */
 ES_CHECKED es_err esi_entities_check_rollback(const es_behaviour *from, const es_behaviour *to);
 
+/* Checks more, after esi_entities_check_change(), for a change that is no way back. It may wait for the store. */
+ES_CHECKED es_err esi_entities_check_advance(const es_behaviour *from, const es_behaviour *to);
+
 /* Is `service` an ES_ENTITIES() that stores the states of `server`? */
 bool esi_entities_stores(const es_behaviour *service, const es_behaviour *server);
 

@@ -18,6 +18,7 @@ enum { ATTEMPTS_MAX = 8 };
 struct update {
     const es_store *store;
     void *connection;
+    char *name, *address; /* with which the connection was opened */
     char *own, *dropped;
     bool is_checked;
     char *next; /* the record after this version; NULL: it is not known yet */
@@ -83,12 +84,6 @@ static char *text_join(const char *start, const char *end)
     return text;
 }
 
-/* A binary of Engset 0.8 can declare neither its enumerators nor .dropped, so it only adds its fields. */
-static bool type_can_be_checked(const struct es_struct_descriptor *type)
-{
-    return type->field_count > 0 && type->fields[0].enumerators;
-}
-
 /* ES_EEXIST: another node has written meanwhile. */
 static es_err update_write(const struct update *u, es_store_row row)
 {
@@ -106,15 +101,29 @@ static es_err update_write(const struct update *u, es_store_row row)
                                    : ES_EEXIST;
 }
 
+static es_err update_open(struct update *u, const char *address, es_atom service)
+{
+    u->name = text_join(es_atom_text(service), "/names");
+    u->address = text_join(address, ""); /* es_store_check_id() must not take it for the service */
+    return u->store->open(u->address, u->name, 1, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), &u->connection);
+}
+
+static es_err update_load(const struct update *u, uint8_t key[static ESI_KEY_BYTES_MAX], es_store_row *out)
+{
+    *out = (es_store_row){.key = es_bytes(key, (size_t)esi_entity_key_encode(es_from_atom(names_key), key))};
+    const es_err error = u->store->load(u->connection, out, 1, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
+    if (error == ES_OK && out->result != ES_OK)
+        return es_fail(ES_EINVAL, "its record of names is damaged in the database: restore it from a backup");
+    return error;
+}
+
 static es_err update_try(struct update *u)
 {
     uint8_t key[ESI_KEY_BYTES_MAX];
-    es_store_row row = {.key = es_bytes(key, (size_t)esi_entity_key_encode(es_from_atom(names_key), key))};
-    es_err error = u->store->load(u->connection, &row, 1, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
+    es_store_row row;
+    es_err error = update_load(u, key, &row);
     if (error != ES_OK)
         return error;
-    if (row.result != ES_OK)
-        return es_fail(ES_EINVAL, "its record of names is damaged in the database: restore it from a backup");
     const es_bin record = row.version ? row.state : (es_bin){0};
     if (u->is_checked)
         error = esi_names_check(record, u->own, u->dropped);
@@ -132,6 +141,16 @@ static void update_close(void *update)
 {
     const struct update *u = update;
     u->store->close(u->connection);
+}
+
+static void update_free(struct update *u)
+{
+    es_free(u->name);
+    es_free(u->address);
+    es_free(u->next);
+    es_free(u->dropped);
+    es_free(u->own);
+    es_free(u);
 }
 
 /* Closes the connection. */
@@ -161,19 +180,43 @@ es_err esi_names_row_update(const es_store *store, const char *address, es_atom 
     u->store = store;
     u->own = esi_names_of_type(spec_type(spec));
     u->dropped = text_join(spec->dropped ? spec->dropped : "", "");
-    u->is_checked = type_can_be_checked(spec_type(spec));
-    char *name = text_join(es_atom_text(service), "/names");
-    char *own_address = text_join(address, ""); /* es_store_check_id() must not take it for the service */
-    es_err error = store->open(own_address, name, 1, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), &u->connection);
+    u->is_checked = esi_names_are_declared(spec_type(spec)); /* otherwise it only adds its fields */
+    es_err error = update_open(u, address, service);
     if (error == ES_OK)
         error = update_run(u);
     if (error == ES_OK)
         error = esi_names_cache_set(cache, u->next);
-    es_free(own_address);
-    es_free(name);
-    es_free(u->next);
-    es_free(u->dropped);
-    es_free(u->own);
-    es_free(u);
+    update_free(u);
+    return error;
+}
+
+es_term esi_names_row_read(const es_store *store, const char *address, es_atom service)
+{
+    uint8_t key[ESI_KEY_BYTES_MAX];
+    es_store_row row = {0};
+    es_bin record = {0};
+    struct update *u = es_alloc(sizeof *u);
+    u->store = store;
+    const bool is_open = update_open(u, address, service) == ES_OK;
+    const bool is_owned = is_open && es_own(u, update_close) == ES_OK;
+    if (is_owned && update_load(u, key, &row) == ES_OK && row.version)
+        record = row.state;
+    const es_term copy = es_keep(record);
+    if (is_owned)
+        es_disown(u);
+    if (is_open)
+        update_close(u);
+    update_free(u);
+    return copy;
+}
+
+es_err esi_names_row_check(es_term record, const es_entities_spec *spec)
+{
+    es_bin bytes;
+    if (!es_get_bin(record, &bytes) || !esi_names_are_declared(spec_type(spec)))
+        return ES_OK;
+    char *own = esi_names_of_type(spec_type(spec));
+    const es_err error = esi_names_check(bytes, own, spec->dropped);
+    es_free(own);
     return error;
 }

@@ -29,4 +29,11 @@ bool esi_names_cache_is_current(struct esi_names_cache *cache, const es_entities
 ES_CHECKED es_err esi_names_row_update(const es_store *store, const char *address, es_atom service,
                                        const es_entities_spec *spec, struct esi_names_cache *cache);
 
+/* Returns the stored record as a binary, which the caller owns. It is empty if there is none, or the store fails. It
+ * opens a connection of its own. */
+es_term esi_names_row_read(const es_store *store, const char *address, es_atom service);
+
+/* Checks the version of `spec` against such a binary. ES_EINVAL: as for an update. */
+ES_CHECKED es_err esi_names_row_check(es_term record, const es_entities_spec *spec);
+
 #endif

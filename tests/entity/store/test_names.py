@@ -52,6 +52,7 @@ class Starts(Orders):
         before = self.record()
         self.assert_rejected('rows store status.PAID as 1, but this version as 2', INSERTED)
         self.assert_rejected('add .dropped = "cents"', RENAMED)
+        self.assert_rejected('raise .stored_version', RENAMED)
         self.assert_rejected('ES_ENUM(order, status, ...);', '-DUNDECLARED')
         self.assertEqual(self.reply('show'), PAID)
         self.assertEqual(self.record(), before)
@@ -59,6 +60,19 @@ class Starts(Orders):
     def test_the_remedy_for_a_new_name_keeps_the_value_and_the_rollback_needs_nothing(self):
         for flags in [RENAMED, BY_RECIPE], [], [RENAMED, BY_RECIPE]:
             self.assertEqual(self.reply('show', *flags), PAID)
+
+    def test_a_rename_in_two_steps_keeps_the_writes_of_each_version_across_rollbacks(self):
+        both = [RENAMED, '-DMORE=cents', '-DWRITES_BOTH', '-DFIELDS=.stored_version=2']
+        last = [RENAMED, '-DFIELDS=.stored_version=2']
+        for count, flags in enumerate([both, [], both, last, both, last], 1):
+            self.assertEqual(self.reply('1', *flags), f'{{paid,{500 + count}}}')
+
+    def test_the_remedy_for_a_recorded_sentinel_allows_appending_and_the_rollback(self):
+        before, after = '-DSTAGES=OPEN,PAID,COUNT', '-DSTAGES=OPEN,PAID,HELD,COUNT'
+        self.assertEqual(self.reply('show', before), PAID)
+        self.assert_rejected('If it is a sentinel, move it from ES_ENUM() to .dropped', after)
+        self.assertEqual(self.reply('show', after, '-DLISTED=OPEN,PAID,HELD', '-DFIELDS=.stored_version=1,.dropped="status.COUNT"'), PAID)
+        self.assertEqual(self.reply('show', before), PAID)
 
     def test_a_rolled_back_enumerator_stays_in_its_row_and_keeps_its_number(self):
         self.reply('cancel', APPENDED)
@@ -81,7 +95,7 @@ class Starts(Orders):
         self.assertEqual(self.reply('show'), PAID)
 
 
-class Upgrades(Orders):
+class Running(Orders):
     def start_with(self, *versions):
         for version, flags in enumerate(versions, 1):
             self.build(version, ORDERS, *flags)
@@ -91,13 +105,24 @@ class Upgrades(Orders):
     def call(self, request):
         return self.ask('service/orders/host', f'{{call, 1, {request}, 60000}}').removeprefix('{ok,').removesuffix('}')
 
+
+class Upgrades(Running):
     def test_a_rejected_upgrade_names_the_remedy_and_records_nothing(self):
         self.start_with([], [INSERTED], [RENAMED], ['-DCONVERTS_FROM="1"'])
         before = self.record()
         for version, remedy in (2, 'or write = 1'), (3, '.dropped = "cents"'), (4, 'convert in code_change'):
             self.assertIn(remedy, self.engset('upgrade', 'app', version, status=1))
+        self.assertIn('ended during its start', self.engset('upgrade', 'app', 2, '--restart', status=1))
+        self.assertRegex(self.log(), 'ERR service/orders .* or write = 1')
         self.assertEqual(self.call('show'), PAID)
         self.assertEqual(self.record(), before)
+
+    def test_a_rename_to_a_name_that_was_rolled_back_is_rejected(self):
+        self.start_with([], ['-DMORE=total'], [RENAMED])
+        self.engset('upgrade', 'app', 2)
+        self.soon(lambda: b'+ total\n' in self.record()[0][1])
+        self.engset('rollback', 'app')
+        self.assertIn('.dropped = "cents"', self.engset('upgrade', 'app', 3, status=1))
 
     def test_other_changes_need_no_conversion_and_are_recorded(self):
         self.start_with([], [APPENDED, '-DMORE=tip'], [REUSED], [RENAMED, BY_RECIPE])
@@ -118,7 +143,16 @@ class Upgrades(Orders):
         self.assertEqual(self.call('show'), PAID)
 
 
-class Postgres(Orders):
+class Postgres(Running):
+    def test_an_upgrade_is_checked_against_what_another_replica_has_recorded(self):
+        self.database = self.enterContext(postgres.Server()).uri
+        self.build(1, ORDERS)
+        self.build(2, ORDERS, REUSED)
+        self.start('--set', f'app.database={self.database}')
+        self.assertEqual(self.call('pay'), PAID)
+        self.assertEqual(self.reply('show', APPENDED), PAID)
+        self.assertIn('rows store status.CANCELLED as 2', self.engset('upgrade', 'app', 2, status=1))
+
     def test_simultaneous_first_starts_share_one_record(self):
         server = self.enterContext(postgres.Server())
         self.database = server.uri

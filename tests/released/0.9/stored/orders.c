@@ -8,6 +8,9 @@
 #ifndef STAGES
 #define STAGES OPEN, PAID
 #endif
+#ifndef LISTED
+#define LISTED STAGES
+#endif
 #ifndef CENTS
 #define CENTS cents
 #endif
@@ -28,7 +31,7 @@ typedef struct {
 } order;
 ES_STRUCT(order, status, AMOUNTS);
 #if defined(ES_ENUM) && !defined(UNDECLARED)
-ES_ENUM(order, status, STAGES);
+ES_ENUM(order, status, LISTED);
 #endif
 
 static es_answer order_call(order *self, es_term request, es_from from)
@@ -42,6 +45,9 @@ static es_answer order_call(order *self, es_term request, es_from from)
     } else if (es_is_integer(request)) {
         self->CENTS++;
     }
+#ifdef WRITES_BOTH
+    self->MORE = self->CENTS;
+#endif
     return es_reply(ES_TUPLE(self->status == PAID ? paid : other, self->CENTS));
 }
 
