@@ -78,6 +78,7 @@ ONE_STORY(each_switch_and_each_verb_arrives_alone)
 {
     static const char *const keys[] = {"dry_run", "again", "kill", "restart", "at_random", "none"};
     static const char *const verbs[] = {"status", "load", "upgrade", "promote", "rollback", "purge"};
+    EXPECT(reads("#{verb => reload}") == ES_OK && arrived->verb == ES_RELEASE_RELOAD);
     for (int i = 0; i < 6; i++) {
         char text[80];
         EXPECT(TRAVELS(.verb = (es_release_verb)i, .dry_run = i == 0, .again = i == 1, .kill = i == 2,
@@ -86,7 +87,7 @@ ONE_STORY(each_switch_and_each_verb_arrives_alone)
         snprintf(text, sizeof text, "#{verb => %s, %s => true}", verbs[i], keys[i]);
         EXPECT(reads(text) == ES_OK && (int)arrived->verb == i && switches() == (1 << i) % 32);
     }
-    EXPECT(TRAVELS(.verb = (es_release_verb)6) == ES_EINVAL && TRAVELS(.extra = "{") == ES_ESYNTAX &&
+    EXPECT(TRAVELS(.verb = (es_release_verb)7) == ES_EINVAL && TRAVELS(.extra = "{") == ES_ESYNTAX &&
            DETAIL_HAS("extra: "));
 }
 

@@ -97,12 +97,13 @@ class SQLite(conformance.Conformance, unittest.TestCase):
         self.assertRaisesRegex(Failure, 'disk', store.commit, (0, 1, b'a', 1, bytes(300000)))
         self.assertEqual(self.open().load(b'a'), [(1, b'1')])
 
-    def test_a_name_that_looks_like_a_variable_or_a_server_gets_a_warning(self):
-        for name, warnings in ('${DATABASE_URL}', 1), ('127.0.0.1:5432', 1), ('./127.0.0.1:5432', 0):
+    def test_a_name_that_looks_like_a_variable_or_a_server_creates_no_file(self):
+        for name, is_rejected in ('${DATABASE_URL}', True), ('127.0.0.1:5432', True), ('./127.0.0.1:5432', False):
             with tempfile.TemporaryDirectory() as directory:
                 output = count('key', name, cwd=directory)
-                self.assertIn('count=1', output)
-                self.assertEqual(output.count(f'"{name}" looks like'), warnings, output)
+                self.assertEqual('count=1' in output, not is_rejected, output)
+                self.assertEqual(f'"{name}" looks like' in output, is_rejected, output)
+                self.assertEqual(os.listdir(directory) == [], is_rejected)
 
 
 if __name__ == '__main__':
