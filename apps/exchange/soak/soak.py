@@ -138,7 +138,7 @@ class Soak:
             self.try_bad_version(node)
             self.sleep_until(first + 0.4 / rounds)
             while self.version_of(node) != '1.0.0':
-                self.change(node, 'roll-back to version 1', lambda: self.version_of(node) == '1.0.0', 'rollback')
+                self.change(node, 'roll-back to version 1', lambda: self.version_of(node) == '1.0.0', 'rollback', '2.0.0')
 
     def in_thread(self, function: Callable[..., None], *arguments: Node) -> threading.Thread:
         def guarded() -> None:
