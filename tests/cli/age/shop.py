@@ -34,6 +34,7 @@ class Shop(test_http.Service):
         self.edit('ES_SUPERVISOR(', 'extern const es_behaviour counter;\nES_SUPERVISOR(', 'application.c')
         self.edit('ES_CHILDREN(', 'ES_CHILDREN(' + CHILD, 'application.c')
         self.edit('.intensity = 5', '.intensity = 10000', 'application.c')
+        self.edit('.version = VERSION,', '.version = VERSION, .disposable_statics = "routes.c",', 'application.c')
         self.shell(f'make release VERSION={FIRST_VERSION} CFLAGS=-g LDFLAGS=-Wl,--build-id=none')
         self.module = (self.folder / 'build/web_shop.so').read_bytes()
         self.version_numbers = itertools.count(1)
