@@ -110,8 +110,8 @@ class SecondProcess(Members):
         both = self.append('b', 2)
         self.assertTrue(both.startswith('{ok,'), both)
         self.leave('b')
-        self.soon(lambda: self.call('a', '{call, 1, get, 30000}', 'service/lists/host') == both)
-        self.assertIn('another OS process uses its rows', self.call('a', 'status', 'service/lists'))
+        self.assertEqual(self.call('a', '{call, 1, get, 30000}', 'service/lists/host'), both)
+        self.soon(lambda: 'another OS process uses its rows' in self.call('a', 'status', 'service/lists'))
         self.soon(lambda: 'another OS process uses its rows' in self.log())
 
 
