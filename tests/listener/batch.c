@@ -337,7 +337,7 @@ static bool moves_at_safe_point(struct esi_process *self)
     esi_leave();
     const struct esi_part *part = esi_part_of(gen->behaviour);
     struct esi_route route = {.from = part, .to = part, .old = es_from_atom(es_am_undefined)};
-    const struct esi_routes routes = {&route, 1, es_from_atom(es_am_undefined)};
+    const struct esi_routes routes = {.all = &route, .count = 1, .extra = es_from_atom(es_am_undefined)};
     struct esi_move *move = esi_move_new(&routes);
     EXPECT_INT(esi_move_prepare(move), ES_OK);
     if (is_undone)
