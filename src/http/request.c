@@ -100,5 +100,5 @@ int64_t es_http_deadline_ns(es_http *r)
 bool es_http_is_late(es_http *r)
 {
     (void)r;
-    return esi_protocol_host()->is_late(es_self().id);
+    return esi_is_revocable(es_self());
 }

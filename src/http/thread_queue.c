@@ -50,15 +50,12 @@ static bool gate_await_open(const es_http *r, es_pid *holder)
     }
 }
 
-/* Each request in front has an earlier deadline, so the wait for the mutex needs none. The restart of the time limit
- * waits for the connection. After the unlock, that would let the whole queue through before the first handler blocks. */
-static bool queue_pass(struct queue *queue, es_http *r, es_pid *holder)
+/* Each request in front has an earlier deadline, so the wait for the mutex needs none. */
+static bool queue_pass(struct queue *queue, const es_http *r, es_pid *holder)
 {
     if (es_mutex_lock(&queue->front) == ES_ENOMEM) /* ES_ECLOSED only says that one was killed */
         return false;
     const bool is_open = gate_await_open(r, holder);
-    if (is_open)
-        es_http_configure(r, .request_ms = r->start.limits.request_ms);
     es_must(es_mutex_unlock(&queue->front));
     return is_open;
 }

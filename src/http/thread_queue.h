@@ -10,7 +10,7 @@
  * are free, or it would overtake them. */
 extern _Atomic(int) esi_http_queued_count;
 
-/* Waits until the handler may start. That does not count as its running time. False: late handlers hold the threads, or
+/* Waits until the handler may start. That counts toward its time limit. False: late handlers hold the threads, or
  * the request's time is nearly over. `*holder` then gets a handler that holds one. */
 bool esi_http_await_thread(es_http *request, es_pid *holder);
 

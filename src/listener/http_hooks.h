@@ -8,7 +8,7 @@
 #include <engset/http.h>
 #include "base/spec_field.h"
 
-/* An integer that .reads_settings takes from the application's settings. */
+/* An integer that an ES_HTTP() takes from the application's settings. */
 struct esi_http_setting {
     const es_atom *key;
     int64_t min, max;
