@@ -8,10 +8,11 @@
  *
  * A child inherits the properties that the node has when the child starts, as after fork(2) and execve(2):
  * user, groups, capabilities, seccomp filters, root directory, namespaces, control group, umask, limits, and
- * the nice value of the program's first thread. Options change some of them. Two things differ. A child has
- * only the three descriptors that the options name. No signal is blocked in it; signals that the node ignores
- * are ignored in it too, so that a child of a program under nohup survives SIGHUP, except SIGPIPE, SIGCHLD
- * and the C library's own signals (32, 33).
+ * the nice value of the program's first thread. Options change some of them. Three things differ. A child has
+ * only the three descriptors that the options name. It gets the limit of descriptors that the node had before
+ * it raised its own. No signal is blocked in it; signals that the node ignores are ignored in it too, so that
+ * a child of a program under nohup survives SIGHUP, except SIGPIPE, SIGCHLD and the C library's own signals
+ * (32, 33).
  *
  * A small OS process beside the node, "engset-children", starts the children. It is forked for the first one,
  * which takes some milliseconds, and more in a large node. When the node's rights have changed since then,

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include "base/fnv.h"
+#include "port/fd_limit.h"
 
 /* Two different sets of rights have the same hash in 1 of 2^64 cases. */
 static void child_inherit_add(uint64_t *hash, const void *bytes, size_t size)
@@ -93,6 +94,7 @@ void esi_inherit_now(struct esi_inherited *out)
     out->nice = getpriority(PRIO_PROCESS, (id_t)getpid());
     for (int i = 0; i < RLIM_NLIMITS; i++)
         getrlimit(i, &out->limits[i]);
+    out->limits[RLIMIT_NOFILE] = esi_fd_limit_original();
 }
 
 bool esi_inherit_suffices(const struct esi_inherited *then, const struct esi_inherited *now)

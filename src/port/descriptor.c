@@ -21,7 +21,7 @@
 
 /* ---------------------------------------------------------------- the records */
 
-enum { BLOCK_SIZE = 256, BLOCK_COUNT = 4096 };
+enum { BLOCK_SIZE = 256, BLOCK_COUNT = ESI_DESCRIPTORS_MAX / BLOCK_SIZE };
 
 static struct esi_descriptor *_Atomic blocks[BLOCK_COUNT];
 

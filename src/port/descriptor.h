@@ -19,6 +19,8 @@
 
 struct esi_stream;
 
+enum { ESI_DESCRIPTORS_MAX = 1 << 20 }; /* a higher number has no record */
+
 enum esi_descriptor_kind {
     ESI_FD_FOREIGN, /* opened by other code: nothing is known of it */
     ESI_FD_TCP,     /* a connection */

@@ -18,7 +18,7 @@
 
 ES_ATOMS(quit, find, keep, exit_status, sigkill, sigxcpu, casts_, harm, files, possible, allocate, compute,
          whoami, value, ask, store, segv, leave, get_killed, scribble, tell, hello, told, spawned, monitor,
-         watched, intrude, print_, guess);
+         watched, intrude, print_, guess, nofile);
 
 enum { HEARTBEAT_MS = 1000, MEMORY_BYTES = 256 << 20 };
 
@@ -100,6 +100,8 @@ static es_answer worker_call(int *self, es_term request, es_from from)
         return es_reply(es_am_ok);
     if (es_is(request, files))
         return es_reply(files_of_others() + 100 * (getenv("NOTIFY_SOCKET") != NULL));
+    if (es_is(request, nofile))
+        return es_reply((int64_t)sysconf(_SC_OPEN_MAX));
     if (es_is(request, possible))
         return es_reply(what_is_possible());
     if (es_is(request, allocate))
@@ -465,6 +467,18 @@ REAL_STORY(an_isolated_child_has_nothing_that_is_for_the_node, 1, "")
     unsetenv("NOTIFY_SOCKET");
     close(file);
     unlink("/tmp/engset-secret");
+}
+
+REAL_STORY(an_isolated_child_does_not_raise_its_limit_of_descriptors, 1, "")
+{
+    struct rlimit before;
+    int64_t limit = 0;
+    EXPECT(getrlimit(RLIMIT_NOFILE, &before) == 0);
+    EXPECT(setrlimit(RLIMIT_NOFILE, &(struct rlimit){200, before.rlim_max}) == 0);
+    es_start_link(&root, es_nil());
+    es_ask(worker_name(), nofile, STORY_PATIENCE_MS, &limit);
+    EXPECT(setrlimit(RLIMIT_NOFILE, &before) == 0);
+    EXPECT(limit == 200);
 }
 
 /* ---- a node of a cluster ---- */

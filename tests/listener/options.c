@@ -49,7 +49,7 @@ REAL_STORY(a_connection_has_the_keepalive_and_the_buffers_of_its_listener, 1, ""
     EXPECT_INT(option_of(server, IPPROTO_TCP, TCP_KEEPCNT), 3);
     EXPECT_INT(option_of(server, SOL_SOCKET, SO_SNDBUF), 40000); /* Linux doubles both */
     EXPECT_INT(option_of(server, SOL_SOCKET, SO_RCVBUF), 60000);
-    EXPECT_INT(option_of(server_of(&plain), SOL_SOCKET, SO_KEEPALIVE), 0);
+    EXPECT_INT(option_of(server_of(&plain), SOL_SOCKET, SO_KEEPALIVE), 1);
 }
 
 REAL_STORY(a_unix_socket_has_its_mode_whatever_the_umask, 1, "")

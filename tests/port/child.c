@@ -15,6 +15,7 @@
 #include "leftovers.h"
 #include "base/fail.h"
 #include "platform/os.h"
+#include "port/fd_limit.h"
 #include "quiet_watchdog.h"
 #include "waiting.h"
 
@@ -733,9 +734,8 @@ static void test_of_an_odd_parents_signals_a_child_has_those_that_are_ignored_on
 
 REAL_STORY(the_limit_of_descriptors_is_the_nodes, 1, "RES-09")
 {
-    struct rlimit limit;
+    const struct rlimit limit = esi_fd_limit_original();
     char expected[32];
-    EXPECT(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     snprintf(expected, sizeof expected, "%lu\n", (unsigned long)limit.rlim_cur);
     EXPECT(says(SHELL("ulimit -Sn"), expected, 0));
 }

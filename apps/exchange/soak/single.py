@@ -51,7 +51,7 @@ class Single(Scene):
         command += [f'--set=attack.kills={options.kills}', '--set=exchange.quiet=true'] if options.kills else []
         if options.pressure:
             self.env['ES_PRESSURE_S'] = str(options.pressure)
-            command = ['prlimit', f'--nofile={FEW_DESCRIPTORS}:', *command]
+            command = ['prlimit', f'--nofile={FEW_DESCRIPTORS}', *command]
         self.start_exchange(self.node, 'office', *command, **({'stdout': None} if options.show else {}))
         self.register_bob(self.node)
 
