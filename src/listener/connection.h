@@ -27,7 +27,6 @@ void esi_connection_await_socket(void);
 
 struct esi_linger_options {
     int fd;
-    uint64_t listener;
     size_t max_total_queued_bytes;
     int64_t linger_ms, send_timeout_ms;
     /* Until '$socket_drain', `linger_ms` begins only when all output is delivered, and the client may stall for this

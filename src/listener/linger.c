@@ -15,6 +15,7 @@ struct lingering {
     int fd;
     es_bin output;
     struct esi_progress progress;
+    struct esi_budget *budget;
     int64_t end_ns;
     int64_t stall_ms;  /* 0: `end_ns` is final */
     bool is_shut_down; /* the socket has all output, and its end */
@@ -48,16 +49,29 @@ static bool linger_read(struct lingering *l)
     return count >= 0 || count == ES_ETIMEOUT;
 }
 
+/* The whole output counts, since it is one block. False: it is evicted. */
+static bool linger_apply_budget(const struct lingering *l)
+{
+    if (esi_budget_set(l->budget, l->output.size))
+        return true;
+    esi_budget_warn(l->budget, l->output.size, esi_client_address(l->fd, NULL));
+    return false;
+}
+
 /* False: the socket is to be closed. */
 static bool linger_step(struct lingering *l, int64_t send_timeout_ms)
 {
+    if (!linger_apply_budget(l))
+        return false;
     const bool is_connected = linger_write(l) && linger_read(l);
     if (!is_connected || (l->is_shut_down && l->is_at_end))
         return false;
     if (l->is_shut_down && esi_progress_undelivered(l->fd) == 0)
         return l->has_input;
     const int64_t stalled_ms = esi_progress_stalled_ms(&l->progress, l->fd);
-    if (send_timeout_ms <= 0 || stalled_ms < send_timeout_ms)
+    if (stalled_ms == 0)
+        esi_budget_note_progress(l->budget);
+    if (send_timeout_ms == ES_INFINITY || stalled_ms < send_timeout_ms)
         return true;
     esi_progress_abort(l->fd);
     return false;
@@ -115,12 +129,8 @@ void esi_linger_main(es_term start)
     l.fd = options.fd;
     l.stall_ms = options.stall_ms;
     l.end_ns = linger_deadline(options.linger_ms);
-    const size_t limit_bytes = options.max_total_queued_bytes;
-    struct esi_budget *budget = limit_bytes ? esi_budget_open(options.listener, limit_bytes) : NULL;
-    if (!budget || esi_budget_set(budget, l.output.size))
-        linger_run(&l, &options);
-    else
-        esi_budget_warn(budget, l.output.size, esi_client_address(l.fd, NULL));
+    l.budget = esi_budget_open(options.max_total_queued_bytes);
+    linger_run(&l, &options);
     if (options.stall_ms && !l.is_shut_down) /* a plain close would make the output look complete */
         esi_progress_abort(l.fd);
 }

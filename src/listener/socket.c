@@ -13,10 +13,12 @@
 #include "behaviour/say.h"
 #include "behaviour/why.h"
 #include "listener/tls_transport.h"
+#include "platform/os.h"
 #include "platform/platform.h"
 #include "port/address.h"
 #include "port/adopt.h"
 #include "port/inherit.h"
+#include "port/keepalive.h"
 #include "port/store.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
@@ -342,6 +344,14 @@ static void socket_warn_of_numbered(const es_behaviour *listener)
                 listener->name, name, name, second);
 }
 
+/* A socket from systemd, or from an earlier version, may have none. A Unix socket rejects it. */
+static void socket_ensure_keepalive(int fd, const es_listener_spec *spec)
+{
+    int is_on = 0;
+    if (esi_os_getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &is_on, &(socklen_t){sizeof is_on}) == 0 && !is_on)
+        (void)esi_keepalive_set(fd, spec->socket.keepalive_ms);
+}
+
 es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listener_socket *out)
 {
     const es_listener_spec *spec = listener->calls;
@@ -364,7 +374,10 @@ es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listene
     if (out->tls_context < 0)
         return (es_err)out->tls_context;
     error = is_brought ? socket_retrieve(out, socket_key(listener)) : socket_listen(out, listener);
-    return error == ES_OK ? es_local_address(out->fd, &out->address) : error;
+    if (error != ES_OK)
+        return error;
+    socket_ensure_keepalive(out->fd, spec);
+    return es_local_address(out->fd, &out->address);
 }
 
 /* Refuses a setting that asks for another address. */

@@ -295,18 +295,34 @@ REAL_STORY(a_read_is_progress_although_nothing_more_is_written, 1, "")
     EXPECT_INT(esi_progress_stalled_ms(&progress, pair[0]), 0);
 }
 
-LOGGED_STORY(without_a_send_timeout_the_log_warns_once_after_30_seconds)
+LOGGED_STORY(the_send_timeout_is_30_seconds_by_default)
 {
-    const int fd = ask_for_megabytes(&lines, 7);
+    const int64_t begin_ns = es_now_ns();
+    ask_for_megabytes(&lines, 7);
+    const es_pid server = next_server();
     es_sleep(29000);
-    say(dial(es_start(&unwatched, 0)), "200\n");
-    EXPECT_INT(times_logged("Set .send_timeout_ms"), 0);
-    es_sleep(3000);
-    EXPECT_INT(times_logged("Set .send_timeout_ms"), 1);
-    say(fd, "a\n");
+    EXPECT(es_is_alive(server));
+    EXPECT_EQUAL(end_reason(server), ES_TUPLE(es_am_shutdown, send_timeout));
+    EXPECT_INT(seconds_since(begin_ns), 30);
+}
+
+LOGGED_STORY(without_a_send_timeout_a_client_may_pause_for_long)
+{
+    const int fd = dial(es_start(&unwatched, 0));
+    say(fd, "200\n");
     es_sleep(100000);
-    EXPECT_INT(times_logged("Set .send_timeout_ms"), 1);
-    EXPECT_INT(take(fd, 7L * BIG), 7L * BIG);
+    EXPECT_INT(take(fd, 200L * PART), 200L * PART);
+}
+
+ES_LISTENER(lasting, .server = &line_server, LOOPBACK, .linger_ms = ES_INFINITY);
+
+LOGGED_STORY(the_default_send_timeout_also_ends_an_unlimited_linger)
+{
+    say(dial(es_start(&lasting, 0)), "last\n");
+    es_sleep(29000);
+    EXPECT_INT(esi_listeners_connections(), 1);
+    es_sleep(2000);
+    EXPECT_INT(esi_listeners_connections(), 0);
 }
 
 LOGGED_STORY(the_idle_time_does_not_run_out_while_packets_are_held_back)

@@ -3,12 +3,16 @@
 #include <netinet/tcp.h>
 #include <sys/stat.h>
 #include "client.h"
+#include "supervise/supervisor.h"
 
-ES_ATOMS(timers);
+ES_ATOMS(timers, door);
 
 static es_answer probe_call(session *self, es_term request, es_from from)
 {
+    int64_t bytes;
     (void)self, (void)from;
+    if (es_get_int64(request, &bytes))
+        es_free(es_alloc((size_t)bytes));
     for (int i = 0; es_is(request, timers) && i < 1000; i++)
         es_send_after(10L * PATIENCE_MS, es_self(), ping);
     return es_reply(es_connection_fd());
@@ -21,9 +25,14 @@ ES_LISTENER(counting, .server = &probe_server, LOOPBACK, .memory_limit_bytes = B
             .counts_all_memory = true);
 ES_LISTENER(bounded, .server = &probe_server, LOOPBACK, .message_limit = 4);
 ES_LISTENER(tuned, .server = &probe_server, LOOPBACK,
-            .socket = {.keepalive_ms = 59001, .send_buffer_bytes = 20000, .receive_buffer_bytes = 30000});
+            .socket = {.keepalive_ms = 89001, .send_buffer_bytes = 20000, .receive_buffer_bytes = 30000});
 ES_LISTENER(shared, .server = &line_server, .address = "unix:door.sock",
             .socket = {.mode = 0660, .keepalive_ms = 1000});
+ES_LISTENER(defaults, .server = &probe_server, LOOPBACK);
+ES_LISTENER(unlimited, .server = &probe_server, LOOPBACK, .socket.keepalive_ms = ES_INFINITY,
+            .memory_limit_bytes = SIZE_MAX);
+ES_LISTENER(large_packets, .server = &probe_server, LOOPBACK, .max_packet_bytes = 92 * BIG);
+ES_LISTENER(any_queue, .server = &probe_server, LOOPBACK, .max_queued_bytes = SIZE_MAX);
 ES_LISTENER(negative, .server = &line_server, LOOPBACK, .send_timeout_ms = -2);
 
 static es_pid server_of(const es_behaviour *listener)
@@ -44,12 +53,46 @@ REAL_STORY(a_connection_has_the_keepalive_and_the_buffers_of_its_listener, 1, ""
 {
     const es_pid server = server_of(&tuned);
     EXPECT_INT(option_of(server, SOL_SOCKET, SO_KEEPALIVE), 1);
-    EXPECT_INT(option_of(server, IPPROTO_TCP, TCP_KEEPIDLE), 60);
-    EXPECT_INT(option_of(server, IPPROTO_TCP, TCP_KEEPINTVL), 20);
+    EXPECT_INT(option_of(server, IPPROTO_TCP, TCP_KEEPIDLE), 90);
+    EXPECT_INT(option_of(server, IPPROTO_TCP, TCP_KEEPINTVL), 30);
     EXPECT_INT(option_of(server, IPPROTO_TCP, TCP_KEEPCNT), 3);
     EXPECT_INT(option_of(server, SOL_SOCKET, SO_SNDBUF), 40000); /* Linux doubles both */
     EXPECT_INT(option_of(server, SOL_SOCKET, SO_RCVBUF), 60000);
-    EXPECT_INT(option_of(server_of(&plain), SOL_SOCKET, SO_KEEPALIVE), 1);
+    EXPECT_INT(option_of(server_of(&unlimited), SOL_SOCKET, SO_KEEPALIVE), 0);
+}
+
+REAL_STORY(both_ends_of_a_connection_have_keepalive_by_default, 1, "")
+{
+    int is_on = 0, idle_s = 0;
+    const int client = dial(es_start(&defaults, es_self()));
+    const es_pid server = next_server();
+    EXPECT_INT(option_of(server, SOL_SOCKET, SO_KEEPALIVE), 1);
+    EXPECT_INT(option_of(server, IPPROTO_TCP, TCP_KEEPIDLE), 60);
+    EXPECT_INT(getsockopt(client, SOL_SOCKET, SO_KEEPALIVE, &is_on, &(socklen_t){sizeof is_on}), 0);
+    EXPECT_INT(getsockopt(client, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, &(socklen_t){sizeof idle_s}), 0);
+    EXPECT_INT(is_on, 1);
+    EXPECT_INT(idle_s, 60);
+}
+
+ES_LISTENER(activated, .server = &probe_server, .socket_name = "web");
+
+/* Returns the idle time of a connection, if the stored socket has `idle_s`. 0: it has no keepalive. */
+static int idle_s_of_stored(int idle_s)
+{
+    es_address at;
+    const es_listen_options options = {.keepalive_ms = idle_s ? 1000L * idle_s : ES_INFINITY};
+    EXPECT_INT(es_address_parse("127.0.0.1:0", &at), ES_OK);
+    EXPECT_INT(es_socket_store("web", es_listen(&at, &options)), ES_OK);
+    const es_pid server = server_of(&activated);
+    EXPECT_INT(es_socket_remove("web"), ES_OK);
+    EXPECT_INT(option_of(server, SOL_SOCKET, SO_KEEPALIVE), 1);
+    return option_of(server, IPPROTO_TCP, TCP_KEEPIDLE);
+}
+
+REAL_STORY(a_stored_socket_gets_keepalive_unless_it_has_its_own, 1, "")
+{
+    EXPECT_INT(idle_s_of_stored(0), 60);
+    EXPECT_INT(idle_s_of_stored(7), 7);
 }
 
 REAL_STORY(a_unix_socket_has_its_mode_whatever_the_umask, 1, "")
@@ -78,6 +121,7 @@ SIMULATED_STORY(an_option_that_cannot_hold_is_refused, "")
         {"unix:door", "only for TCP", {.send_buffer_bytes = 1}},
         {"127.0.0.1:0", "negative", {.receive_buffer_bytes = -1}},
         {"127.0.0.1:0", "9 hours", {.keepalive_ms = 9 * 3600000 + 1}},
+        {"127.0.0.1:0", "9 hours", {.keepalive_ms = -2}},
     };
     es_address at;
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
@@ -92,6 +136,59 @@ LARGE_STORY(timers_count_for_the_memory_limit_only_with_counts_all_memory)
 {
     EXPECT_INT(es_try_ask(server_of(&plain), timers, PATIENCE_MS, ES_ANY), ES_OK);
     EXPECT_INT(es_try_ask(server_of(&counting), timers, PATIENCE_MS, ES_ANY), ES_ECLOSED);
+}
+
+static size_t memory_limit_of(const es_behaviour *listener)
+{
+    const struct esi_process *p = esi_process_slot(server_of(listener).id);
+    return p->extra ? p->extra->memory_limit_bytes : 0;
+}
+
+SIMULATED_STORY(the_default_memory_limit_leaves_space_for_the_buffers, "")
+{
+    EXPECT_INT(memory_limit_of(&defaults), 256 * BIG);
+    EXPECT_INT(memory_limit_of(&large_packets), 400 * BIG);
+    EXPECT_INT(memory_limit_of(&any_queue), 0);
+    EXPECT_INT(memory_limit_of(&unlimited), 0);
+}
+
+REAL_STORY(the_default_memory_limit_counts_all_and_kills, 1, "")
+{
+    const es_pid server = server_of(&defaults);
+    EXPECT(info_of(server).counts_all_memory);
+    EXPECT_INT(es_try_ask(server, 257 * BIG, PATIENCE_MS, ES_ANY), ES_ECLOSED);
+}
+
+ES_LISTENER(slow, .server = &probe_server, LOOPBACK, .drain_ms = 20000);
+ES_SUPERVISOR(waiting, ES_CHILDREN({.id = "door", ES_START(slow, .name = "door")}));
+ES_SUPERVISOR(hasty, ES_CHILDREN({.id = "door", ES_START(slow, .name = "door"), .shutdown_ms = 3000}));
+
+/* Begins the stop of a tree whose listener has a client that stays. */
+static es_pid tree_stop(const es_behaviour *tree)
+{
+    const es_pid root = es_start_link(tree, 0);
+    dial(es_whereis(door));
+    await_connections(1);
+    es_trap_exit(true);
+    es_send_exit(root, es_am_shutdown);
+    return root;
+}
+
+SIMULATED_STORY(a_supervisor_waits_for_the_drain_of_its_listener, "")
+{
+    const es_pid root = tree_stop(&waiting);
+    es_sleep(19000);
+    EXPECT_INT(esi_listeners_connections(), 1);
+    EXPECT_EQUAL(esi_sup_find_unlimited(), root); /* so the node's stop limits it */
+    es_sleep(1100);
+    EXPECT(!es_is_alive(root));
+}
+
+SIMULATED_STORY(an_explicit_shutdown_time_ends_the_drain, "")
+{
+    const es_pid root = tree_stop(&hasty);
+    es_sleep(3100);
+    EXPECT(!es_is_alive(root));
 }
 
 STORY(a_server_has_the_message_limit_of_its_listener, "")
