@@ -10,6 +10,14 @@ enum { PART = 64 << 10 };
 #define SMALL_BUFFER .socket.send_buffer_bytes = PART
 #define PATIENT      .send_timeout_ms = ES_INFINITY
 
+/* A real socket takes some more output after a while, although nobody reads. That would change the order. */
+#define ORDERED_STORY(name) STORY_WITH(name, 1, "", play_simulated_once)
+
+static void play_simulated_once(void (*body)(void))
+{
+    play_simulated(body, 1);
+}
+
 SESSION_SERVER(line_server, .framing = ES_PACKET_LINE);
 ES_LISTENER(limited, .server = &line_server, LOOPBACK, SMALL_BUFFER, PATIENT, .max_queued_bytes = 64 * BIG,
             .max_total_queued_bytes = 10 * BIG);
@@ -53,7 +61,7 @@ static void client_read(struct client client, int megabytes)
     EXPECT_EQUAL(end_reason((client).server), ES_TUPLE(es_am_shutdown, max_queued_bytes))
 #define EXPECT_SERVED(client) EXPECT_INT(es_try_ask((client).server, ping, patience_ms(), ES_ANY), ES_OK)
 
-LARGE_STORY(stalled_clients_pay_for_a_new_one_although_its_queue_is_the_longest)
+ORDERED_STORY(stalled_clients_pay_for_a_new_one_although_its_queue_is_the_longest)
 {
     const es_pid listener = es_start(&limited, es_self());
     const struct client first = client_open(listener, 3), second = client_open(listener, 3);
@@ -65,7 +73,7 @@ LARGE_STORY(stalled_clients_pay_for_a_new_one_although_its_queue_is_the_longest)
     client_read(healthy, 8);
 }
 
-SIMULATED_STORY(a_client_that_reads_outlasts_a_later_one_that_does_not, "")
+ORDERED_STORY(a_client_that_reads_outlasts_a_later_one_that_does_not)
 {
     const es_pid listener = es_start(&limited, es_self());
     const struct client reader = client_open(listener, 5), stalled = client_open(listener, 4);
@@ -75,13 +83,22 @@ SIMULATED_STORY(a_client_that_reads_outlasts_a_later_one_that_does_not, "")
     client_read(reader, 7);
 }
 
-LARGE_STORY(a_stalled_client_whose_queue_grows_pays_itself)
+ORDERED_STORY(a_stalled_client_whose_queue_grows_pays_itself)
 {
     const es_pid listener = es_start(&limited, es_self());
     const struct client stalled = client_open(listener, 4), later = client_open(listener, 4);
     client_queue(stalled, 4);
     EXPECT_EVICTED(stalled);
     client_read(later, 4);
+}
+
+REAL_STORY(one_of_two_stalled_clients_is_closed, 1, "")
+{
+    const es_pid listener = es_start(&limited, es_self());
+    client_open(listener, 7);
+    client_open(listener, 7);
+    EXPECT(got(ES_TUPLE(ended, ES_ANY, ES_TUPLE(es_am_shutdown, max_queued_bytes))));
+    await_connections(1);
 }
 
 static es_answer bulk_call(session *self, es_term request, es_from from)
@@ -120,7 +137,7 @@ static struct client client_linger(es_pid listener, int megabytes)
     return client;
 }
 
-SIMULATED_STORY(the_last_output_of_a_stopped_server_is_evicted_too_unless_its_client_reads, "")
+ORDERED_STORY(the_last_output_of_a_stopped_server_is_evicted_too_unless_its_client_reads)
 {
     const es_pid listener = es_start(&limited, es_self());
     const struct client reader = client_linger(listener, 4), stalled = client_linger(listener, 4);
@@ -144,7 +161,7 @@ static int64_t client_drain(struct client client)
     return total;
 }
 
-SIMULATED_STORY(an_evicted_connection_stays_if_its_client_has_caught_up, "")
+ORDERED_STORY(an_evicted_connection_stays_if_its_client_has_caught_up)
 {
     const es_pid listener = es_start(&limited, es_self());
     const struct client late = client_open(listener, 1);
@@ -174,7 +191,7 @@ REAL_STORY(the_default_is_a_quarter_of_the_memory, 1, "")
     EXPECT_INT(esi_budget_default_bytes, MIN(machine_bytes, group_bytes) / 4);
 }
 
-SIMULATED_STORY(in_a_simulated_world_it_is_256_mib, "")
+ORDERED_STORY(in_a_simulated_world_it_is_256_mib)
 {
     es_start(&plain, 0);
     EXPECT_INT(esi_budget_default_bytes, 256 * BIG);
@@ -187,7 +204,7 @@ static es_pid start_in_small_node(const es_behaviour *kind)
     return listener;
 }
 
-LARGE_STORY(the_default_applies_without_the_field)
+ORDERED_STORY(the_default_applies_without_the_field)
 {
     const es_pid listener = start_in_small_node(&plain);
     const struct client first = client_open(listener, 4), second = client_open(listener, 4);
