@@ -15,9 +15,13 @@ static void *thread_has_late_handlers(void *unused)
         const es_http_route *route = &routes[i % 2];
         struct esi_http_backlog *backlog = esi_http_backlog_join(route, 1, &location);
         struct esi_http_rejection rejection;
-        esi_http_backlog_admit(route, (uint64_t)i, &rejection);
+        const struct esi_breaker_request request = {.client = (uint64_t)i};
+        const enum esi_breaker_pass pass = esi_http_backlog_admit(route, request, &rejection);
+        if (pass != ESI_PASS_REJECTED)
+            esi_http_backlog_refund(route, pass);
         esi_http_backlog_on_success(route, 0, INT64_MAX);
         esi_http_backlog_level(backlog);
+        esi_http_backlog_count(backlog);
         esi_http_backlog_leave(backlog, i % 3 != 0);
     }
     return unused;

@@ -13,6 +13,7 @@ enum { LATE_MAX = 4, LIMIT_MS = 500, START_MS = 10000, NS_PER_MS = 1000000 };
  *   TN   N handlers become late       RN  N late ones return       KN  N late ones are killed
  *   SN   a request succeeds that has taken N ms
  *   aN   N requests of the client a pass, and so for b and c       AN  N requests of a are rejected, and so for B and C
+ *   uN   as aN, for another URL; UN likewise                       F   the last request that has passed proves nothing
  *
  * The first handler becomes late at the start. */
 static const struct row {
@@ -23,6 +24,12 @@ static const struct row {
     {"a probe passes each second", "T4 a +999 A +1 a A +5000 a A"},
     {"a second probe is for another client", "T4 a A b B C A +999 B +1 a A c C"},
     {"a rare client passes beside a busy one", "T4 a A50 +2000 a A50 b +2000 a A50 b"},
+    {"a third probe is for another URL", "T4 a A u U b B +999 U +1 a u U"},
+    {"a probe that proves nothing is not used", "T4 a F a F a A"},
+    {"nor is any other", "T4 a b F b B A u F u U A B"},
+    {"nor is credit, and it earns none", "T5 a R S a20 F a A"},
+    {"a refund keeps the bound of the credit", "T4 a S a S F a1000 A"},
+    {"a request that has passed freely gives nothing back", "T3 a T F a A"},
     {"it stays open until the last one has exited", "T4 a R2 A K A"},
     {"a success beside handlers that hang earns all the credit", "T4 a S a1000 A"},
     {"the credit has a bound", "T4 a S S S a1000 A"},
@@ -46,6 +53,11 @@ static const struct row {
 
 static void event_apply(struct esi_http_breaker *breaker, char event, int64_t now_ns, const struct row *row)
 {
+    static enum esi_breaker_pass last_pass;
+    if (event == 'F') {
+        esi_http_breaker_refund(breaker, last_pass);
+        return;
+    }
     if (event == 'T') {
         esi_http_breaker_on_timeout(breaker);
         return;
@@ -55,7 +67,14 @@ static void event_apply(struct esi_http_breaker *breaker, char event, int64_t no
         return;
     }
     const bool must_pass = event >= 'a';
-    if (esi_http_breaker_admit(breaker, (uint64_t)(event | ' '), now_ns) != must_pass)
+    struct esi_breaker_request request = {.client = (uint64_t)(event | ' ')};
+    if (request.client == 'u')
+        request = (struct esi_breaker_request){.client = 'a', .url = 1};
+    const enum esi_breaker_pass pass = esi_http_breaker_admit(breaker, request, now_ns);
+    const bool has_passed = pass != ESI_PASS_REJECTED;
+    if (has_passed)
+        last_pass = pass;
+    if (has_passed != must_pass)
         fail_msg("%s: a request is %s at '%c' in \"%s\"", row->name, must_pass ? "rejected" : "admitted",
                  event, row->script);
 }

@@ -1,4 +1,4 @@
-/* shedding.c - what .late_max does to a route whose handlers are late. The clock is virtual. */
+/* shedding.c - what happens to a route whose handlers are late. The clock is virtual. */
 #include "bounds.h"
 #include "http/backlog.h"
 #include "http/thread_queue.h"
@@ -72,13 +72,15 @@ static es_pid front;
 static void numbered_get(es_http *request)
 {
     EXPECT_INT(atoi(es_http_query(request, "number")), served_count++);
-    es_sleep(SECOND - SOON_MS);
+    es_sleep(SECOND / 2);
     es_http_respond(request, 200, NULL, "");
 }
 
 static void before(es_http *request)
 {
     before_count++;
+    if (es_http_query(request, "redirects"))
+        es_http_respond(request, 302, NULL, "");
     while (backend_hangs && es_http_query(request, "logs_in"))
         es_sleep(10);
 }
@@ -103,11 +105,13 @@ static void cleanup(es_http *request)
               {"GET /punctual", punctual_get}, {"GET /begun", begun_get})
 ES_HTTP(web, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
 ES_HTTP(twin, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
-ES_HTTP(plain, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS);
+ES_HTTP(plain, SITE, .request_ms = LIMIT_MS);
 ES_HTTP(unlimited, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = ES_INFINITY);
-ES_HTTP(impatient, SITE, .request_ms = LIMIT_MS, .late_max = LATE_MAX);
+ES_HTTP(impatient, SITE, .request_ms = LIMIT_MS, .grace_ms = 1, .late_max = LATE_MAX);
 ES_HTTP(patient, SITE, .request_ms = SECOND);
 ES_HTTP(forgiving, SITE, .request_ms = LIMIT_MS, .grace_ms = ES_INFINITY, .late_max = LATE_MAX);
+ES_HTTP(identified, .listener = {.address = "127.0.0.1:0"}, .before = es_http_identify,
+        .request_ms = LIMIT_MS, .late_max = LATE_MAX, ES_ROUTES({"GET /", backend_get}));
 ES_HTTP(invalid, SITE, .request_ms = LIMIT_MS, .late_max = -2);
 
 int count_stuck(void) __asm__("__wrap_esi_stuck_count");
@@ -169,7 +173,7 @@ static void make_late(const char *request, int count)
     int fd = -1;
     for (int i = 0; i < count; i++)
         fd = ask(request);
-    EXPECT_INT(hear_status(fd, LIMIT_MS + SOON_MS), 503);
+    EXPECT_INT(hear_status(fd, LIMIT_MS + SOON_MS), 504);
 }
 
 /* Opens the breaker, and uses up the probe. */
@@ -195,6 +199,28 @@ SIMULATED_STORY(a_route_that_hangs_rejects_requests_without_the_middleware, "")
     EXPECT(strstr(response, "HTTP/1.1 503 "));
     EXPECT(strstr(response, "\r\nRetry-After: 1\r\n"));
     EXPECT_INT(before_count + after_count + cleanup_count, 0);
+    end();
+}
+
+SIMULATED_STORY(by_default_the_breaker_opens_at_16, "")
+{
+    begin(&plain);
+    make_late(GET("/backend/"), 15);
+    for (int i = 0; i < 3; i++)
+        EXPECT(!is_shed(GET("/backend/?cached&status=500")));
+    make_late(GET("/backend/"), 1);
+    EXPECT(!is_shed(GET("/backend/")));
+    EXPECT(is_shed(GET("/backend/")));
+    end();
+}
+
+SIMULATED_STORY(a_rejected_request_still_gets_its_id, "")
+{
+    begin(&identified);
+    open_breaker(GET("/"));
+    const char *response = ask_briefly(GET("/"));
+    EXPECT(strstr(response, "HTTP/1.1 503 "));
+    EXPECT(strstr(response, "\r\nX-Request-Id: "));
     end();
 }
 
@@ -235,15 +261,25 @@ SIMULATED_STORY(a_route_whose_other_requests_succeed_does_not_shed, "")
     end();
 }
 
-SIMULATED_STORY(an_error_of_the_server_is_no_success_but_one_of_the_client_is, "")
+SIMULATED_STORY(an_error_of_the_server_uses_up_a_probe, "")
 {
     begin(&web);
     make_late(GET("/backend/"), LATE_MAX);
     EXPECT_INT(hear_status(ask(GET("/backend/?cached&status=500")), SOON_MS), 500);
-    EXPECT(is_shed(GET("/backend/?cached")));
-    es_sleep(SECOND);
-    for (int i = 0; i < 3; i++)
-        EXPECT_INT(hear_status(ask(GET("/backend/?cached&status=499")), SOON_MS), 499);
+    EXPECT(is_shed(GET("/backend/?cached&status=500")));
+    end();
+}
+
+SIMULATED_STORY(an_error_of_the_client_or_a_response_of_the_middleware_is_neither_a_success_nor_a_probe, "")
+{
+    begin(&web);
+    make_late(GET("/backend/"), LATE_MAX);
+    for (int i = 0; i < 5; i++) {
+        EXPECT_INT(hear_status(ask(GET("/backend/?cached&status=400")), SOON_MS), 400);
+        EXPECT_INT(hear_status(ask(GET("/backend/?redirects")), SOON_MS), 302);
+    }
+    EXPECT(!is_shed(GET("/backend/")));
+    EXPECT(is_shed(GET("/backend/")));
     end();
 }
 
@@ -268,6 +304,25 @@ SIMULATED_STORY(another_client_gets_a_probe_of_its_own, "")
     end();
 }
 
+SIMULATED_STORY(so_does_another_url_whose_success_frees_its_route, "")
+{
+    const char *others[] = {GET("/backend/b"), GET("/backend/?b"),
+                            "GET /backend/ HTTP/1.1\r\nHost: b\r\n\r\n"};
+    begin(&web);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        backend_hangs = true;
+        open_breaker(GET("/backend/"));
+        EXPECT(!is_shed(others[i]));
+        EXPECT(is_shed(others[i]));
+        end();
+    }
+    backend_hangs = true;
+    open_breaker(GET("/backend/"));
+    for (int i = 0; i < 5; i++)
+        EXPECT_INT(hear_status(ask(GET("/backend/?cached")), SOON_MS), 200);
+    end();
+}
+
 SIMULATED_STORY(a_path_that_is_too_long_for_the_log_counts_for_its_route, "")
 {
     char request[1000];
@@ -281,14 +336,15 @@ SIMULATED_STORY(the_paths_without_a_route_share_a_breaker_for_the_middleware, ""
 {
     begin(&web);
     open_breaker(GET("/a?logs_in"));
-    EXPECT(is_shed(GET("/b")));
+    EXPECT(!is_shed(GET("/b?logs_in")));
+    EXPECT(is_shed(GET("/c")));
     EXPECT(!is_shed(GET("/other")));
     end();
 }
 
-SIMULATED_STORY(nothing_is_shed_without_the_field_or_with_infinity_or_after_the_kills, "")
+SIMULATED_STORY(nothing_is_shed_with_infinity_or_after_the_kills, "")
 {
-    const es_behaviour *sites[] = {&plain, &unlimited, &impatient};
+    const es_behaviour *sites[] = {&unlimited, &impatient};
     begin(&web);
     for (size_t i = 0; i < sizeof sites / sizeof *sites; i++) {
         listener = es_start(sites[i], 0);
@@ -321,55 +377,12 @@ SIMULATED_STORY(a_metric_names_the_route_and_where_its_handlers_wait, "")
 
 enum { BACKLOG = 40 }; /* six times what fits into the grace */
 
-SIMULATED_STORY(the_grace_lasts_while_the_backlog_drains, "")
+SIMULATED_STORY(an_explicit_grace_ends_although_the_backlog_drains, "")
 {
     begin(&unlimited);
-    make_late(GET("/queue"), BACKLOG);
-    end();
-    EXPECT_INT(return_count, BACKLOG);
-}
-
-SIMULATED_STORY(without_the_field_it_does_not, "")
-{
-    begin(&plain);
     make_late(GET("/queue"), BACKLOG);
     end();
     EXPECT_COMPARE(return_count, <=, (LIMIT_MS + GRACE_MS) / WORK_MS + 1);
-}
-
-static es_ref make_one_hang(void)
-{
-    es_pid handler = ES_NO_PID;
-    ask(GET("/queue?hangs"));
-    EXPECT(got(ES_TUPLE(began, &handler)));
-    return es_monitor(handler);
-}
-
-SIMULATED_STORY(a_handler_that_hangs_is_killed_when_the_backlog_has_drained, "")
-{
-    begin(&unlimited);
-    const es_ref monitor = make_one_hang();
-    make_late(GET("/queue"), BACKLOG);
-    REPEAT_UNTIL(return_count == BACKLOG, es_sleep(10));
-    EXPECT(got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_killed), 2 * GRACE_MS));
-    end();
-}
-
-SIMULATED_STORY(neither_kills_nor_a_backlog_that_grows_extend_the_grace, "")
-{
-    begin(&unlimited);
-    make_one_hang();
-    es_sleep(GRACE_MS / 4);
-    es_ref monitor = make_one_hang();
-    EXPECT(!got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY), LIMIT_MS + GRACE_MS - SOON_MS));
-    EXPECT(got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_killed), 3 * SOON_MS));
-    monitor = make_one_hang();
-    for (int time_ms = 0; time_ms <= LIMIT_MS + GRACE_MS; time_ms += WORK_MS / 2) {
-        ask(GET("/queue"));
-        es_sleep(WORK_MS / 2);
-    }
-    EXPECT(there_is(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_killed)));
-    end();
 }
 
 static void play_with_few_processes(void (*body)(void))
@@ -388,7 +401,7 @@ STORY_WITH(an_endless_grace_kills_no_handler_at_the_process_limit, 1, "", play_w
     do
         filler = es_spawn(waits);
     while (!es_pid_is_none(filler));
-    EXPECT_INT(hear_status(fd, LIMIT_MS + SOON_MS), 503);
+    EXPECT_INT(hear_status(fd, LIMIT_MS + SOON_MS), 504);
     EXPECT(es_is_alive(handler));
     es_send_exit(handler, es_am_kill);
 }
@@ -404,12 +417,12 @@ SIMULATED_STORY(a_handler_that_checks_its_deadline_skips_the_work, "")
     end();
 }
 
-SIMULATED_STORY(the_client_of_a_handler_that_finds_itself_late_gets_503, "")
+SIMULATED_STORY(the_client_of_a_handler_that_finds_itself_late_gets_504, "")
 {
     begin(&unlimited);
     for (int i = 0; i < 20; i++) {
         const int64_t status = hear_status(ask(GET("/punctual")), LIMIT_MS + 2 * SOON_MS);
-        EXPECT(status == 200 || status == 503);
+        EXPECT(status == 200 || status == 504);
     }
     end();
 }
@@ -424,12 +437,13 @@ static bool may_lose_transaction(const es_behaviour *site, const char *request)
     return esi_is_revocable(handler);
 }
 
-SIMULATED_STORY(only_a_handler_whose_client_has_had_503_may_lose_its_transaction, "")
+SIMULATED_STORY(each_late_handler_may_lose_its_transaction, "")
 {
     begin(&web);
     EXPECT(may_lose_transaction(&unlimited, GET("/begun")));
-    EXPECT(!may_lose_transaction(&twin, GET("/begun?streams")));
-    EXPECT(!may_lose_transaction(&plain, GET("/begun")));
+    EXPECT(may_lose_transaction(&twin, GET("/begun?streams")));
+    EXPECT(may_lose_transaction(&plain, GET("/begun")));
+    EXPECT(!may_lose_transaction(&patient, GET("/begun")));
     end();
 }
 
@@ -444,7 +458,7 @@ static int ask_and_await_queue(int number)
     return fd;
 }
 
-SIMULATED_STORY(requests_get_threads_in_order_and_then_have_their_whole_time, "")
+SIMULATED_STORY(requests_get_threads_in_order, "")
 {
     int fds[3];
     begin(&patient);
@@ -459,6 +473,19 @@ SIMULATED_STORY(requests_get_threads_in_order_and_then_have_their_whole_time, ""
     }
     for (int i = 0; i < 3; i++)
         EXPECT_INT(hear_status(fds[i], SECOND + SOON_MS), 200);
+    EXPECT_INT(--esi_http_queued_count, 0);
+    end();
+}
+
+SIMULATED_STORY(the_wait_for_a_thread_counts_toward_the_time_limit, "")
+{
+    begin(&patient);
+    esi_http_queued_count++;
+    const int fd = ask_and_await_queue(0);
+    es_sleep(3 * SECOND / 4);
+    free_thread_count++;
+    EXPECT_INT(hear_status(fd, SECOND / 4 + SOON_MS), 504);
+    EXPECT_INT(served_count, 1);
     EXPECT_INT(--esi_http_queued_count, 0);
     end();
 }
