@@ -35,6 +35,8 @@ static void id_draw(uint64_t out[static 2])
     const uint64_t count = atomic_fetch_add_explicit(&id_count, 1, memory_order_relaxed);
     for (int half = 0; half < 2; half++) {
         uint64_t state = atomic_load_explicit(&key[half], memory_order_relaxed) + count;
+        /* One round can be inverted, and two IDs would then reveal the number of requests between them. */
+        state = esi_random_splitmix(&state) ^ atomic_load_explicit(&key[1 - half], memory_order_relaxed);
         out[half] = esi_random_splitmix(&state);
     }
 }
