@@ -10,6 +10,7 @@
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/process/cycle.h"
+#include "proc/process/handler.h"
 
 enum {
     CYCLES_A_SECOND = 20,
@@ -25,9 +26,19 @@ static const struct esi_search new_cycles = {
 
 static struct esi_log_limit log_limit;
 
+/* A late HTTP handler is spared because its wait may end. This one will not, and its kill frees the others. */
+static void cycles_abandon_handlers(const struct esi_cycle *cycles)
+{
+    for (const struct esi_cycle *cycle = cycles; cycle; cycle = cycle->next) {
+        for (uint32_t i = 0; i < cycle->shown; i++)
+            esi_handler_abandon(cycle->waits[i].process.id);
+    }
+}
+
 static void watch_log(struct esi_cycle **cycles)
 {
     uint64_t suppressed;
+    cycles_abandon_handlers(*cycles);
     const struct esi_cycle *cycle = *cycles;
     for (; cycle && esi_log_limit_admits(&log_limit, CYCLES_A_SECOND, &suppressed); cycle = cycle->next)
         esi_describe_cycle(NULL, cycle, true);

@@ -1,4 +1,5 @@
 /* late_handlers.c - the marks of a late handler, its last unlock, and which stranded handlers need a restart. */
+#include <engset.h>
 #include "../boundary/boundary.h"
 #include "bounds.h"
 #include "expect.h"
@@ -21,22 +22,56 @@ static void handler_waits(void)
 STORY(a_mark_belongs_to_one_process_and_not_to_its_slot, "")
 {
     const es_pid other = start_waiting(waits);
-    EXPECT(!esi_handler_mark_late(other.id, true));
+    EXPECT(!esi_handler_mark_late(other.id));
     EXPECT(!esi_is_revocable(other));
     EXPECT(!esi_is_revocable(ES_NO_PID));
     es_pid earlier = ES_NO_PID;
     for (int round = 0; round < 6; round++) {
         const es_pid pid = start_waiting(handler_waits);
-        esi_handler_mark_late(earlier.id, true);
+        esi_handler_mark_late(earlier.id);
+        esi_handler_abandon(earlier.id);
         EXPECT(esi_handler_route(pid.id) == &route);
-        EXPECT(!esi_handler_is_late(pid.id));
-        EXPECT(esi_handler_mark_late(pid.id, round % 2) == &route);
-        EXPECT(esi_handler_is_late(pid.id));
-        EXPECT_INT(esi_is_revocable(pid), round % 2);
+        EXPECT(!esi_is_revocable(pid));
+        if (round % 2)
+            esi_handler_abandon(pid.id);
+        EXPECT(esi_handler_mark_late(pid.id) == &route);
+        EXPECT(esi_is_revocable(pid));
+        EXPECT_INT(esi_handler_is_abandoned(pid.id), round % 2);
         EXPECT(esi_handler_route(pid.id) == &route);
         expect_killed(pid);
         earlier = pid;
     }
+}
+
+static es_mutex mutexes[2];
+
+static void locks_crosswise(es_term number)
+{
+    int own;
+    EXPECT(es_match(number, ES_T(&own)));
+    esi_handler_begin(es_self().id, &route, NULL);
+    EXPECT_INT(es_mutex_lock(&mutexes[own]), ES_OK);
+    waits_for_go();
+    (void)!es_mutex_lock(&mutexes[1 - own]); /* the other one's kill ends this wait */
+    waits();
+}
+
+REAL_STORY(the_handlers_in_a_cycle_are_abandoned_and_no_other, 1, "")
+{
+    const es_pid other = start_waiting(handler_waits);
+    es_pid pids[2];
+    for (int i = 0; i < 2; i++) {
+        pids[i] = es_spawn(locks_crosswise, i);
+        EXPECT_SOON(is_waiting(pids[i]));
+    }
+    for (int i = 0; i < 2; i++)
+        es_send(pids[i], go);
+    for (int i = 0; i < 2; i++)
+        REPEAT_UNTIL(esi_handler_is_abandoned(pids[i].id), es_sleep(10));
+    EXPECT(!esi_handler_is_abandoned(other.id));
+    for (int i = 0; i < 2; i++)
+        expect_killed(pids[i]);
+    expect_killed(other);
 }
 
 /* ---- the last unlock ---- */
@@ -79,7 +114,7 @@ static void kill_holder(void (*holder)(void), bool is_late)
     const es_ref monitor = es_monitor(pid);
     EXPECT_SOON(is_waiting(pid));
     if (is_late)
-        esi_handler_mark_late(pid.id, false);
+        esi_handler_mark_late(pid.id);
     esi_protocol_host()->kill_by_limit(pid);
     es_send(pid, go);
     EXPECT(got_down(monitor, pid, es_am_killed));
@@ -337,6 +372,30 @@ PTHREAD_STORY(so_are_those_behind_a_cycle)
     expect_stuck(1, 0);
     pthread_mutex_unlock(&first); /* glibc does not check the owner */
     await_none_stranded();
+}
+
+static void make_late(void (*function)(void))
+{
+    esi_handler_mark_late(start(function, true).id);
+}
+
+PTHREAD_STORY(late_handlers_in_a_deadlock_are_counted_although_none_is_stranded)
+{
+    pthread_barrier_init(&backend, NULL, 2);
+    make_late(holds_first_at_backend);
+    make_late(needs_first);
+    EXPECT(ends_with(leaves_read_lock, es_am_normal));
+    start(writes, true);
+    make_late(writes);
+    make_late(writes);
+    esi_late_handler_count++;
+    REPEAT_UNTIL(esi_stuck_count() != 0, es_sleep(10));
+    EXPECT_INT(esi_stuck_count(), 2);
+    EXPECT_INT(esi_node_stranded_count(), 0);
+    pthread_rwlock_unlock(&rwlock);
+    pthread_barrier_wait(&backend);
+    await_none_stranded();
+    esi_late_handler_count--;
 }
 
 static _Atomic(int) may_stop;

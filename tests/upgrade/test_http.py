@@ -348,6 +348,23 @@ class Resources(Case):
         self.exhaust()
         self.assertIn('version 1 runs', self.do('rollback', 2))
 
+    def test_the_grace_ends_a_loop_and_the_handlers_of_a_refused_version_but_no_other_wait(self):
+        for number in 1, 2, 3:
+            self.version(number)
+        self.serve()
+        admin = self.connect('admin')
+        self.assertEqual([self.get('/hang', admin), self.get('/spin', admin)], [504, 504])
+        self.do('upgrade', 2)
+        self.do('promote')
+        self.do('upgrade', 3)
+        self.soon(lambda: 'version 3 is refused' in self.log() or self.get('/hang', admin) is None)
+        self.soon(lambda: 'it is killed, since it keeps computing' in self.log())
+        self.soon(lambda: 'its version has been rolled back' in self.log())
+        self.soon(lambda: 'runs its code' not in self.do('purge', 3, status=None))
+        (self.home / 'go').touch()
+        self.soon(lambda: 'a handler of version 1 has finished' in self.log())
+        self.assertNotIn('a handler of version 3 has finished', self.log())
+
     def test_a_dead_lock_needs_a_restart_only_while_its_version_runs(self):
         self.version(1)
         self.version(2)

@@ -1,4 +1,4 @@
-/* proc/fault/stuck.h - counts the stranded processes that only a restart of the program would free.
+/* proc/fault/stuck.h - counts the processes that only a restart of the program would free.
  *
  * A restart does not repair a hung backend, and all replicas would restart together. So a stranded process is *stuck*
  * only if
@@ -8,7 +8,10 @@
  *   - the node has run out of threads, so that it cannot find out whether the backend is back: affinity/thread_gate.h.
  *
  * Any other wait may end by itself. That includes a wait for a condition variable, since many libraries wait so for a
- * thread of their own that talks to the backend. */
+ * thread of their own that talks to the backend.
+ *
+ * A late HTTP handler (process/handler.h) that waits is not killed, so it is never stranded. It is stuck if it waits for
+ * such a lock. */
 #ifndef PROC_FAULT_STUCK_H
 #define PROC_FAULT_STUCK_H
 

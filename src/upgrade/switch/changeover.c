@@ -22,6 +22,8 @@
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/process/end_state.h"
+#include "proc/process/handler.h"
+#include "proc/process/kin.h"
 #include "proc/schedule/schedule.h"
 
 enum {
@@ -530,9 +532,25 @@ es_err esi_changeover_check_configure(void)
     return *cause ? es_fail(ES_EINVAL, "%s", cause) : ES_OK;
 }
 
+/* HTTP handlers are no members. One that hangs would keep the version loaded, and keep the permits that the next version
+ * needs. But it may be in the middle of correct work, so it still gets its grace. */
+static void handlers_abandon(const struct esi_version *version)
+{
+    struct esi_kin process;
+    es_info info;
+    for (uint64_t index = 0; esi_kin_next(&index, &process);) {
+        if (!esi_handler_route(process.pid.id) || !es_process_info(process.pid, &info))
+            continue;
+        if (esi_version_at((uintptr_t)info.function) == version)
+            esi_handler_abandon(process.pid.id);
+    }
+}
+
 /* A process that only waits for the answer of a late one gets the time to go on without it. */
 void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms)
 {
+    if (version && version != esi_version_current)
+        handlers_abandon(version);
     if (change->phase != ESI_CHANGE_COMMITTED || version != last.left_version ||
         esi_changeover_settle(wait_ms / 2) == ES_OK)
         return;

@@ -44,7 +44,8 @@ es_err esi_changeover_check_configure(void);
  * is still late after `wait_ms`, and es_last_detail() names it. */
 es_err esi_changeover_settle(int64_t wait_ms);
 
-/* Kills the processes that have not left `version` in the last change after `wait_ms`, except supervisors. */
+/* Kills the processes that have not left `version` in the last change after `wait_ms`, except supervisors.
+ * Its late HTTP handlers are killed at the end of their grace. */
 void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms);
 
 /* Ends a change whose leader has ended. Does not wait. */
