@@ -47,7 +47,7 @@ class Breakpoint(unittest.TestCase):
             hung = self.send('/hang', gdb)
             response = self.send('/stop', gdb).getresponse()
             self.assertEqual((response.status, response.read()), (200, b'ES_OK'), gdb.log())
-            self.assertEqual(hung.getresponse().status, 503)
+            self.assertEqual(hung.getresponse().status, 504)
 
     def test_a_stop_by_a_signal_counts(self):
         with os_process.Child(PROGRAM, self.directory, 'signal', log=True) as node:
@@ -55,7 +55,7 @@ class Breakpoint(unittest.TestCase):
             self.until(lambda: procfs.status(node.pid)['State'].startswith('T'), node)
             time.sleep(STOP_S)
             os.kill(node.pid, signal.SIGCONT)
-            self.assertIn(connection.getresponse().status, (500, 503))  # the call or the request times out first
+            self.assertIn(connection.getresponse().status, (500, 504))  # the call or the request times out first
 
 
 if __name__ == '__main__':

@@ -50,7 +50,7 @@ static long metric_of(const char *source)
     return line ? atol(line + strlen(series)) : 0;
 }
 
-/* The table of sources lasts as long as the OS process, so no other test in this file may leak at a crash. */
+/* The table of sources lasts as long as the OS process, so no earlier test in this file may leak at a crash. */
 REAL_STORY(routes_that_leak_when_the_table_is_full_share_one_series, 1, "")
 {
     const es_pid site = es_start(&leaking, ES_NIL);
@@ -63,6 +63,31 @@ REAL_STORY(routes_that_leak_when_the_table_is_full_share_one_series, 1, "")
     EXPECT_INT(metric_of("(other)"), (ROUTE_COUNT - NAMED_MAX) * LEAKED_BYTES);
     get(site, "/00");
     EXPECT_INT(metric_of("/00"), 2 * LEAKED_BYTES);
+}
+
+/* ---- the memory limit ---- */
+
+enum { BLOCK_BYTES = 1 << 20, BLOCK_COUNT = 8 };
+
+static void *volatile blocks[BLOCK_COUNT];
+static bool has_allocated_all;
+
+static void grows(es_http *request)
+{
+    handler = es_self();
+    for (int i = 0; i < BLOCK_COUNT; i++)
+        blocks[i] = malloc(BLOCK_BYTES);
+    has_allocated_all = true;
+    es_http_respond(request, 204, NULL, "");
+}
+ES_HTTP(limited, SITE, .memory_limit_bytes = BLOCK_COUNT / 2 * BLOCK_BYTES, ES_ROUTES({"/", grows}));
+
+/* Its route finds the table of sources full. */
+REAL_STORY(they_count_toward_its_memory_limit, 1, "")
+{
+    get(es_start(&limited, ES_NIL), "/");
+    EXPECT(blocks[0] != NULL);
+    EXPECT(!has_allocated_all);
 }
 
 int main(void)

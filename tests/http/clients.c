@@ -58,7 +58,6 @@ ES_HTTP(with_star, .listener = {.address = "127.0.0.1:0"}, .origins = "https://*
 ES_HTTP(with_host, .listener = {.address = "127.0.0.1:0"}, .origins = "a.example");
 ES_HTTP(with_hidden, .listener = {.address = "127.0.0.1:0"},
         ES_ROUTES({"GET /users/{id}", file_get}, {"GET /users/me", file_get}));
-ES_HTTP(unguarded, .listener = {.address = "127.0.0.1:0"}, .counts_malloc = true);
 
 /* Answers 204 if none of them starts. */
 static void wrong_get(es_http *request)
@@ -72,25 +71,15 @@ static void wrong_get(es_http *request)
     es_http_respond(request, 204, NULL, "");
 }
 
-static void unguarded_get(es_http *request)
-{
-    es_http_respond(request, es_pid_is_none(es_start(&unguarded, 0)) ? 409 : 204, NULL, "");
-}
-
 static const es_http_route routes[] = {
-    {"GET /socket", socket_get},
-    {"GET /events", events_get},
-    {"GET /asset", asset_get},
-    {"GET /wrong", wrong_get},
-    {"GET /unguarded", unguarded_get},
-    {"GET /{path...}", file_get},
-    {NULL, NULL},
+    {"GET /socket", socket_get}, {"GET /events", events_get},  {"GET /asset", asset_get},
+    {"GET /wrong", wrong_get},   {"GET /{path...}", file_get}, {NULL, NULL},
 };
 
 ES_HTTP(web, .listener = {.setting = "listen"}, .routes = routes, .request_ms = ES_INFINITY,
         .before = site_before, .after = site_after, .origins = "https://friend.example  null file://");
-ES_HTTP(other, .listener = {.setting = "other", .drain_ms = ES_INFINITY}, .routes = routes,
-        .request_ms = ES_INFINITY, .client_ms = ES_INFINITY, .origins = "* https://friend.example");
+ES_HTTP(other, .listener = {.setting = "other"}, .routes = routes, .request_ms = ES_INFINITY,
+        .client_ms = ES_INFINITY, .origins = "* https://friend.example");
 
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web)},
                                 {.id = "other", ES_START(other), .shutdown_ms = ES_INFINITY}));

@@ -1,5 +1,5 @@
 /* ending.c - how a request ends: its cleanup, its own limits, and a client that leaves or reads slowly. The clock is
- * virtual. A handler has 5 s, and a client 30 s. */
+ * virtual. A handler has 5 s and no grace, and a client 30 s. */
 #include <pthread.h>
 #include "simulated_client.h"
 
@@ -195,7 +195,7 @@ static const es_http_route routes[] = {
     {"/socket/{how}", socket_get}, {NULL, NULL},
 };
 ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .max_total_queued_bytes = TOTAL_BYTES}, .routes = routes,
-        .keep_alive_ms = 75 * SECOND, .ping_ms = ES_INFINITY);
+        .grace_ms = 1, .keep_alive_ms = 50 * SECOND, .ping_ms = ES_INFINITY);
 ES_HTTP(patient, .listener = {.address = "127.0.0.1:0"}, .routes = routes, .grace_ms = SECOND);
 ES_HTTP(brief, .listener = {.address = "127.0.0.1:0", .linger_ms = 5 * SECOND}, .routes = routes);
 
@@ -346,7 +346,7 @@ SIMULATED_STORY(an_idle_connection_has_its_own_timeout, "")
     site_start(&web);
     const int fd = ask(GET("/none"));
     EXPECT_INT(hear_status(fd, SECOND), 404);
-    EXPECT_TEXT(hear(fd, 73 * SECOND), "");
+    EXPECT_TEXT(hear(fd, 48 * SECOND), "");
     EXPECT_TEXT(hear(fd, 2 * SECOND), END);
 }
 
@@ -412,6 +412,15 @@ SIMULATED_STORY(only_events_that_their_server_has_ended_are_complete, "")
     EXPECT_TEXT(hear(events.fd, SECOND), END);
 }
 
+SIMULATED_STORY(a_callback_that_hangs_does_not_delay_a_stop_for_ever, "")
+{
+    site_start(&web);
+    const struct stream socket = stream_open(WEBSOCKET("plain"));
+    es_send(socket.server, ES_TUPLE(nap, ES_INFINITY));
+    es_sleep(SECOND);
+    EXPECT_INT(es_stop_process(listener, es_am_shutdown, 26 * SECOND), ES_OK);
+}
+
 SIMULATED_STORY(a_crash_in_terminate_sends_a_close_code, "")
 {
     site_start(&web);
@@ -459,7 +468,7 @@ static void expect_status_before_unlock(const char *request, int status)
 SIMULATED_STORY(each_time_limit_waits_for_the_unlock_and_the_client_does_not, "")
 {
     site_start(&web);
-    expect_status_before_unlock(GET("/locked/plain"), 503);
+    expect_status_before_unlock(GET("/locked/plain"), 504);
     expect_status_before_unlock(GET("/locked/late"), 201);
 
     const struct stream socket = stream_open(WEBSOCKET("plain"));
@@ -469,7 +478,7 @@ SIMULATED_STORY(each_time_limit_waits_for_the_unlock_and_the_client_does_not, ""
     expect_unlocked();
 
     listener = es_start(&patient, 0);
-    expect_status_before_unlock(GET("/locked/plain"), 503);
+    expect_status_before_unlock(GET("/locked/plain"), 504);
 }
 #endif
 

@@ -172,8 +172,8 @@ static const es_http_route routes[] = {
 };
 
 ES_HTTP(web, .listener = {.setting = "listen"}, .routes = routes, .request_ms = ES_INFINITY,
-        .client_ms = ES_INFINITY, .keep_alive_ms = ES_INFINITY, .reads_settings = true, .before = site_before,
-        .has_access_log = true, .trusted_proxies = "127.0.0.1 10.0.0.0/9 fd00::/8 unix");
+        .client_ms = ES_INFINITY, .keep_alive_ms = ES_INFINITY, .before = site_before, .has_access_log = true,
+        .trusted_proxies = "127.0.0.1 10.0.0.0/9 fd00::/8 unix");
 ES_HTTP(other, .listener = {.setting = "other"}, .routes = routes, .request_ms = ES_INFINITY,
         .client_ms = ES_INFINITY, .memory_limit_bytes = 4 << 20);
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web)}, {.id = "other", ES_START(other)}));

@@ -137,7 +137,7 @@ static void state_get(es_http *request)
     es_http_respond(request, 200, "text/plain", &text[0]);
 }
 
-/* ---- a request that outlives its 503 ---- */
+/* ---- a request that outlives its 504 ---- */
 
 static void endless_get(es_http *request)
 {
@@ -157,8 +157,8 @@ static bool site_probe(void)
 #define SITE                                                                         \
     .request_ms = LIMIT_MS, .memory_limit_bytes = MEMORY_BYTES, .probe = site_probe, \
     ES_ROUTES({"GET /swarm", swarm_get}, {"GET /state", state_get}, {"GET /endless", endless_get})
-ES_HTTP(web, .listener = {.setting = "listen"}, SITE);
-ES_HTTP(other, .listener = {.setting = "other"}, .grace_ms = ES_INFINITY, SITE);
+ES_HTTP(web, .listener = {.setting = "listen"}, .grace_ms = 1, .late_max = ES_INFINITY, SITE);
+ES_HTTP(other, .listener = {.setting = "other"}, SITE);
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY},
                                 {.id = "other", ES_START(other), .shutdown_ms = ES_INFINITY}));
 ES_APPLICATION(site, .version = EXPANDED_TEXT(VERSION), .supervisor = &root);

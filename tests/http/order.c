@@ -146,7 +146,7 @@ SIMULATED_STORY(what_a_route_sends_after_its_timeout_is_dropped, "")
         es_send(late.route, go);
         es_sleep(SECOND);
         es_must(es_resume(late.connection));
-        EXPECT_INT(hear_status(fd, SECOND), 503);
+        EXPECT_INT(hear_status(fd, SECOND), 504);
         say(fd, GET("/none"));
         EXPECT_INT(hear_status(fd, SECOND), 404);
     }
@@ -202,7 +202,7 @@ SIMULATED_STORY(no_stream_begins_after_the_listener_has_begun_to_stop, "")
     const es_pid route = processes_await().route, stopper = es_spawn(stops_listener);
     es_sleep(SECOND);
     es_send(route, go);
-    EXPECT_INT(hear_status(fd, SECOND), 503);
+    EXPECT_INT(hear_status(fd, SECOND), 504);
     wait_for_end(stopper);
 }
 

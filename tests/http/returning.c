@@ -42,6 +42,7 @@ static void cleanup(es_http *request)
     .body_bytes_max = 200, .ping_ms = ES_INFINITY, ES_ROUTES({"/{path...}", route_any})
 ES_HTTP(web, SITE);
 ES_HTTP(patient, SITE, .grace_ms = 2 * SECOND);
+ES_HTTP(impatient, SITE, .grace_ms = 1);
 ES_HTTP(endless, SITE, .grace_ms = ES_INFINITY);
 
 static int ask_for(int64_t (*function)(es_http *request), const char *request)
@@ -367,14 +368,14 @@ static int64_t sleeps(es_http *request)
     return 0;
 }
 
-SIMULATED_STORY(after_its_503_a_handler_has_the_grace_period_to_return, "")
+SIMULATED_STORY(after_its_504_a_handler_has_the_grace_period_to_return, "")
 {
     site_start(&patient);
     const int fd = ask_for(sleeps, GET("/?ms=6900"));
-    EXPECT_INT(hear_status(fd, 5100), 503);
+    EXPECT_INT(hear_status(fd, 5100), 504);
     say(fd, GET("/?ms=7100"));
     expect_returned(0, 200);
-    EXPECT_INT(hear_status(fd, 4 * SECOND), 503);
+    EXPECT_INT(hear_status(fd, 4 * SECOND), 504);
     EXPECT(!got_within(ES_TUPLE(returned, ES_ANY, ES_ANY), 10 * SECOND));
 }
 
@@ -388,7 +389,7 @@ SIMULATED_STORY(a_handler_in_its_grace_period_does_not_reach_a_later_websocket, 
 {
     site_start(&patient);
     const int fd = ask_for(streams_late, GET("/"));
-    EXPECT_INT(hear_status(fd, 5100), 503);
+    EXPECT_INT(hear_status(fd, 5100), 504);
     action = accepts_socket;
     say(fd, WEBSOCKET("a"));
     expect_returned(0, 101);
@@ -396,10 +397,10 @@ SIMULATED_STORY(a_handler_in_its_grace_period_does_not_reach_a_later_websocket, 
     EXPECT_INT(hear_status(fd, SECOND), 101);
 }
 
-SIMULATED_STORY(without_a_grace_period_a_handler_is_killed_at_its_limit, "")
+SIMULATED_STORY(the_shortest_grace_kills_a_handler_at_its_limit, "")
 {
-    site_start(&web);
-    EXPECT_INT(hear_status(ask_for(sleeps, GET("/?ms=5100")), 6 * SECOND), 503);
+    site_start(&impatient);
+    EXPECT_INT(hear_status(ask_for(sleeps, GET("/?ms=5100")), 6 * SECOND), 504);
     EXPECT(!got_within(ES_TUPLE(returned, ES_ANY, ES_ANY), 10 * SECOND));
 }
 
@@ -413,7 +414,7 @@ static int64_t takes_an_hour(es_http *request)
 SIMULATED_STORY(an_endless_grace_never_kills, "")
 {
     site_start(&endless);
-    EXPECT_INT(hear_status(ask_for(takes_an_hour, GET("/")), 6 * SECOND), 503);
+    EXPECT_INT(hear_status(ask_for(takes_an_hour, GET("/")), 6 * SECOND), 504);
     es_sleep(3590 * SECOND);
     expect_returned(0, 200);
 }

@@ -348,12 +348,12 @@ static const es_http_route routes[] = {
     {NULL, NULL},
 };
 
-ES_HTTP(web, .listener = {.setting = "listen", .max_queued_bytes = 1 << 20}, .routes = routes,
-        .reads_settings = true, .before = site_before, .after = site_after, .message_bytes_max = 200000,
+ES_HTTP(web, .listener = {.setting = "listen", .max_queued_bytes = 1 << 20, .drain_ms = 5000},
+        .routes = routes, .before = site_before, .after = site_after, .message_bytes_max = 200000,
         .origins = "https://friend.example");
 
-ES_HTTP(other, .listener = {.setting = "other"}, .routes = routes, .reads_settings = true, .ping_ms = 100,
-        .has_json_errors = true, .has_access_log = true, .probe = site_probe);
+ES_HTTP(other, .listener = {.setting = "other"}, .routes = routes, .ping_ms = 100, .has_json_errors = true,
+        .has_access_log = true, .probe = site_probe);
 
 #if HAS_TLS
 ES_HTTP(secure, .routes = routes, .request_ms = 600000,

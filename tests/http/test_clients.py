@@ -2,7 +2,6 @@
 """test_clients.py BUILD MODULE - what browsers, caches and proxies need of files and origins. The module is clients.c."""
 import email.utils
 import os
-import select
 
 from site_case import HANDSHAKE, SiteCase, statuses
 import runner
@@ -94,20 +93,6 @@ class Origins(SiteCase):
         self.assertEqual(self.ask('/wrong').data, b'')
         self.await_log('.origins must have the form')
         self.await_log('the route "GET /users/me" can never match: move it before')
-
-    def test_a_plain_program_says_that_it_cannot_count_malloc(self):
-        self.assertEqual(self.ask('/unguarded').status, 204)
-        self.await_log('will respond to every request with 503: .counts_malloc needs libengset-guarded')
-
-
-class Stops(SiteCase):
-    def test_drain_ms_gives_a_slow_client_more_time(self):
-        self.start()
-        client = self.connect(self.other).send('HEAD /none HTTP/1.1\r\nHost: a\r\n\r\nGET /none HT')
-        client.until_empty_line()
-        self.node.terminate()
-        self.assertEqual(select.select([client.socket], [], [], 7.5)[0], [])  # without .drain_ms it has 6.5 s
-        self.assertEqual(statuses(client.send('TP/1.1\r\nHost: a\r\n\r\n').rest()), [404])
 
 
 if __name__ == '__main__':

@@ -178,7 +178,7 @@ class Requests(Case):
         self.assertEqual(self.ask('/fail/cleanup', on=connection).status, 201)
         self.await_log('an es_defer() function has not finished: it has failed')
         self.soon(lambda: self.ask('/fail/receive').status == 201 and 'cannot receive or call' in self.log())
-        for how, status in ('before', 500), ('exit', 500), ('header', 500), ('hang', 503):
+        for how, status in ('before', 500), ('exit', 500), ('header', 500), ('hang', 504):
             response = self.ask(f'/fail/{how}', on=connection)
             self.assertEqual([response.status, *map(response.getheader, names)], [status, '*', f'/fail/{how}', 'no-store', None, None])
         self.soon(lambda: self.ask('/fail/hang') and 'timeout; it was in fail_get (' in self.log())

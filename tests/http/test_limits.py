@@ -22,7 +22,7 @@ class Swarm(SiteCase):
             steps = ''.join(chance.choices('sibclm', (4, 2, 2, 1, 2, 0.2), k=chance.randint(1, 3)))
             kill_ms = chance.randint(45, 90) if chance.random() < 0.02 else 0
             path = f'/swarm?lane={chance.randrange(LANES)}&how={chance.choice("mmmrwc")}&steps={steps}&ms={chance.randint(0, 50)}&kill={kill_ms}'
-            self.assertIn(self.ask(path, on=connection).status, (200, 500, 503))
+            self.assertIn(self.ask(path, on=connection).status, (200, 500, 504))
             answered.release()
 
     def state(self):
@@ -55,9 +55,9 @@ class AfterTheResponse(SiteCase):
     """These requests never return. The one with the lock is killed after 30 s, and the others never."""
 
     def leave_requests(self):
-        self.assertEqual(self.ask('/endless?locks=1').status, 503)
+        self.assertEqual(self.ask('/endless?locks=1').status, 504)
         for traps in 0, 1:
-            self.assertEqual(self.ask(f'/endless?traps={traps}', port=self.other).status, 503)
+            self.assertEqual(self.ask(f'/endless?traps={traps}', port=self.other).status, 504)
 
     def test_no_command_waits_for_them_and_a_purge_lists_and_kills_them(self):
         self.start()

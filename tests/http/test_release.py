@@ -101,7 +101,7 @@ class Stops(SiteCase):
         self.assertEqual(self.node.wait(self.patience_s), 0)
 
     def test_no_client_delays_a_stop_for_ever(self):
-        self.start(request_ms=2000)
+        self.start()
         stayer, half = self.websocket('stay'), self.connect().send('GET / HT')
         self.connect().send('GET /download/100000000000 HTTP/1.1\r\n' + END).until_empty_line()
         self.assertEqual(self.node.stop(signal.SIGTERM), 0)

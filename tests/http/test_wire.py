@@ -219,7 +219,7 @@ class Streams(SiteCase):
 
     def test_a_client_that_makes_no_progress_is_closed(self):
         self.start(client_ms=300)
-        requests = {'': [], 'GET / HT': [408], POST + 'Content-Length: 9\r\n' + END + 'a': [408], CHUNKED + '9\r\na': [408],
+        requests = {'GET / HT': [408], POST + 'Content-Length: 9\r\n' + END + 'a': [408], CHUNKED + '9\r\na': [408],
                     'POST /upload HTTP/1.1\r\nContent-Length: 999999\r\n' + END + 'a': [408]}
         self.node.send_signal(signal.SIGSTOP)  # so no connection is idle before its request, however slow the test is
         os.waitpid(self.node.pid, os.WUNTRACED)
@@ -237,7 +237,7 @@ class Streams(SiteCase):
         download = self.connect().send('GET /download/50000000 HTTP/1.1\r\n' + END)
         download.until_empty_line()
         late = self.connect().send('GET /fail/hang?late HTTP/1.1\r\n' + END)
-        self.assertEqual(statuses(self.exchange('GET /fail/hang HTTP/1.1\r\nHost: a\r\n\r\n' + LAST)), [503, 200])
+        self.assertEqual(statuses(self.exchange('GET /fail/hang HTTP/1.1\r\nHost: a\r\n\r\n' + LAST)), [504, 200])
         self.assertTrue(late.rest().endswith(b'4\r\npart\r\n'))
         self.assertEqual(statuses(upload.send('ab').rest()), [200])
         self.assertTrue(download.rest().endswith(b'x\r\n0\r\n\r\n'))
