@@ -100,12 +100,12 @@ static es_answer worker_call(int *self, es_term request, es_from from)
         return es_reply(es_am_ok);
     if (es_is(request, files))
         return es_reply(files_of_others() + 100 * (getenv("NOTIFY_SOCKET") != NULL));
-    if (es_is(request, nofile))
-        return es_reply((int64_t)sysconf(_SC_OPEN_MAX));
     if (es_is(request, possible))
         return es_reply(what_is_possible());
     if (es_is(request, allocate))
         return es_reply(malloc(2 * (size_t)MEMORY_BYTES) != NULL);
+    if (es_is(request, nofile))
+        return es_reply((int64_t)sysconf(_SC_OPEN_MAX));
     for (volatile int i = 0; es_is(request, compute);)
         i = i + 1;
     if (es_is(request, quit))
