@@ -1,6 +1,8 @@
 /* ending.c - how a request ends: its cleanup, its own limits, and a client that leaves or reads slowly. The clock is
  * virtual. A handler has 5 s and no grace, and a client 30 s. */
 #include <pthread.h>
+#include "listener/budget.h"
+#include "listener/listener.h"
 #include "simulated_client.h"
 
 ES_ATOMS(responded, http_closed, cleaned, released, nap, locked_nap, flood);
@@ -127,6 +129,11 @@ static void sized_get(es_http *request)
     }
 }
 
+static void large_get(es_http *request)
+{
+    es_http_respond(request, 200, NULL, es_bytes(es_alloc(FLOOD_BYTES), FLOOD_BYTES));
+}
+
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static void sleep_under_lock(int64_t time_ms)
@@ -189,10 +196,9 @@ static void socket_get(es_http *request)
 }
 
 static const es_http_route routes[] = {
-    {"/cleanup", cleanup_any},     {"/stuck/{how}", stuck_any},
-    {"/locked/{how}", locked_get}, {"/poll/{how}", poll_get},
-    {"/rows", rows_get},           {"/sized/{how}", sized_get},
-    {"/socket/{how}", socket_get}, {NULL, NULL},
+    {"/cleanup", cleanup_any},     {"/stuck/{how}", stuck_any}, {"/locked/{how}", locked_get},
+    {"/poll/{how}", poll_get},     {"/rows", rows_get},         {"/sized/{how}", sized_get},
+    {"/socket/{how}", socket_get}, {"/large", large_get},       {NULL, NULL},
 };
 ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .max_total_queued_bytes = TOTAL_BYTES}, .routes = routes,
         .grace_ms = 1, .keep_alive_ms = 50 * SECOND, .ping_ms = ES_INFINITY);
@@ -494,13 +500,27 @@ SIMULATED_STORY(the_output_of_all_connections_has_one_limit_which_a_kill_frees, 
 {
     site_start(&web);
     const es_pid first = flood_open().server;
-    EXPECT(!es_is_alive(flood_open().server));
-    EXPECT(es_is_alive(first));
-    es_send_exit(first, es_am_kill);
+    const es_pid second = flood_open().server;
+    EXPECT(!es_is_alive(first));
+    EXPECT(es_is_alive(second));
+    es_send_exit(second, es_am_kill);
     const es_pid lingering = flood_open().server;
     EXPECT(es_is_alive(lingering));
     tell_to_exit(lingering, es_am_normal);
-    EXPECT(!es_is_alive(flood_open().server));
+    EXPECT(es_is_alive(flood_open().server));
+    EXPECT_INT(esi_listeners_connections(), 1);
+    listener_stop();
+}
+
+SIMULATED_STORY(unsent_bodies_count_for_the_default_limit_of_all_output, "")
+{
+    site_start(&patient);
+    esi_budget_default_bytes = 5 * FLOOD_BYTES / 2;
+    const int clients[] = {ask(GET("/large")), ask(GET("/large")), ask(GET("/large"))};
+    es_sleep(SECOND);
+    EXPECT_INT(esi_listeners_connections(), 2);
+    for (size_t i = 0; i < sizeof clients / sizeof *clients; i++)
+        es_close(clients[i]);
     listener_stop();
 }
 

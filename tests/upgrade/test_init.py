@@ -347,6 +347,14 @@ class Leak(Appliance):
         self.assertIn('the new OS process has', self.engset('upgrade', 'app', 2, '--restart', status=1))
         self.restart(1)
 
+    def test_each_successor_knows_the_original_limit(self):
+        self.start(preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (self.LIMIT, 4 * self.LIMIT)))
+        self.restart()
+        pid = self.restart(1)
+        self.assertEqual(resource.prlimit(pid, resource.RLIMIT_NOFILE)[0], 4 * self.LIMIT - 1)
+        with open(f'/proc/{pid}/environ') as variables:
+            self.assertIn(f'ES_SUCCESSOR_NOFILE={self.LIMIT}', variables.read().split('\0'))
+
     def test_without_a_leak_the_successor_inherits_what_the_node_has_inherited(self):
         with open(self.home / 'lock', 'w') as lock:
             self.start(pass_fds=[lock.fileno()])

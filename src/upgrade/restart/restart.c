@@ -22,6 +22,7 @@
 #include "platform/keeper.h"
 #include "platform/proc_self.h"
 #include "platform/program.h"
+#include "port/fd_limit.h"
 #include "port/reserve.h"
 #include "proc/node/os_signal.h"
 #include "proc/node/status.h"
@@ -80,6 +81,19 @@ static void start_read_arguments(void)
     close(fd);
 }
 
+/* posix_spawn() cannot set a limit, and the other threads of the predecessor need its raised one. So the successor
+ * returns to the original limit itself. */
+static void start_restore_fd_limit(void)
+{
+    const char *text = secure_getenv("ES_SUCCESSOR_NOFILE");
+    struct rlimit limit;
+    if (!text || getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    limit.rlim_cur = strtoull(text, NULL, 10);
+    (void)setrlimit(RLIMIT_NOFILE, &limit); /* after a failure it keeps the raised one */
+    (void)unsetenv("ES_SUCCESSOR_NOFILE");
+}
+
 /* Runs before main(), which may write into its arguments and change the working directory. */
 __attribute__((constructor(150))) static void start_init(void)
 {
@@ -89,6 +103,7 @@ __attribute__((constructor(150))) static void start_init(void)
     else
         esi_program_start_path(start.program);
     (void)unsetenv("ES_PROGRAM"); /* it fails only for an invalid name */
+    start_restore_fd_limit();
     start_read_arguments();
 }
 
@@ -146,11 +161,11 @@ static long inheritable_count(bool sets_cloexec)
 }
 
 /* A leak through fopen() would outlive the restart that is to end it. A program may also rely on inheriting a
- * few descriptors, such as the lock of flock(1), so they stay unless they take half of the limit. Returns how
- * many the successor does not get. */
+ * few descriptors, such as the lock of flock(1), so they stay unless they take half of the limit with which
+ * the successor starts. Returns how many the successor does not get. */
 static long launch_withhold_leaked(void)
 {
-    const bool is_leak = inheritable_count(false) > sysconf(_SC_OPEN_MAX) / 2;
+    const bool is_leak = (rlim_t)inheritable_count(false) > esi_fd_limit_original().rlim_cur / 2;
     return is_leak ? inheritable_count(true) : 0;
 }
 
@@ -198,7 +213,7 @@ static void launch_spawn(void *block)
     }
 }
 
-/* Both lists, and the fourth and fifth variable, are memory of the caller. The first three are left for launch_spawn(). */
+/* The first three variables are left for launch_spawn(). The next three, and both lists, are memory of the caller. */
 static void launch_make_lists(struct launch *l)
 {
     size_t count = 0, variables = 0;
@@ -209,14 +224,18 @@ static void launch_make_lists(struct launch *l)
         l->arguments[i] = start.arguments + at;
     while (environ[variables])
         variables++;
-    l->environment = (char **)es_alloc((variables + 7) * sizeof(char *));
+    l->environment = (char **)es_alloc((variables + 8) * sizeof(char *));
     const size_t peers_bytes = sizeof "ES_SUCCESSOR_PEERS=" + l->peers.size;
     l->environment[3] = es_alloc(peers_bytes);
     snprintf(l->environment[3], peers_bytes, "ES_SUCCESSOR_PEERS=%.*s", (int)l->peers.size,
              l->peers.size ? (const char *)l->peers.data : "");
     l->environment[4] = esi_responses_describe();
-    memcpy((void *)(l->environment + 5), (const void *)environ, variables * sizeof(char *));
-    l->environment[5 + variables] = esi_keeper_variable();
+    const size_t limit_bytes = sizeof "ES_SUCCESSOR_NOFILE=18446744073709551615";
+    l->environment[5] = es_alloc(limit_bytes);
+    snprintf(l->environment[5], limit_bytes, "ES_SUCCESSOR_NOFILE=%llu",
+             (unsigned long long)esi_fd_limit_original().rlim_cur);
+    memcpy((void *)(l->environment + 6), (const void *)environ, variables * sizeof(char *));
+    l->environment[6 + variables] = esi_keeper_variable();
 }
 
 /* Starts the new OS process, and returns the socket to it. The socket belongs to no process: it closes when
@@ -245,6 +264,7 @@ static int64_t launch(struct launch *l)
     es_free((void *)l->arguments);
     es_free(l->environment[3]);
     es_free(l->environment[4]);
+    es_free(l->environment[5]);
     es_free((void *)l->environment);
     return l->failure ? es_fail(ES_EOS, "%s cannot be started: %s", start.program,
                                 strerror_r(l->failure, reason, sizeof reason))

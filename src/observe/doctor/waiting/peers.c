@@ -144,7 +144,7 @@ static void peer_report(struct esi_wait_report *report, const struct esi_stalled
     esi_finding_print_waiters(finding, waiters);
     const char *advice =
         write->is_of_listener
-            ? "Set or lower .send_timeout_ms of its listener, or .client_ms of ES_HTTP()."
+            ? "Lower .send_timeout_ms of its listener, or .client_ms of ES_HTTP()."
             : "Give the write a short deadline, and close the connection when that has passed.";
     esi_finding_end(finding, 1, advice, "inspect", finding->culprits->number);
 }
