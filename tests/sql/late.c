@@ -5,23 +5,27 @@
 #include "expect.h"
 #include "proc/process/handler.h"
 
-enum { WAIT_MS = 500 };
+enum { PAUSE_MS = 500, WAIT_MS = 2 * PAUSE_MS };
 
-ES_ATOMS(began, result);
+ES_ATOMS(began, result, inserted);
 ES_SQL(database, .address = "never_created.db", .size = 2, .transaction_idle_ms = ES_INFINITY,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
 ES_SQL(larger, .address = "never_created.db", .size = 4, .transaction_idle_ms = ES_INFINITY,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
+ES_SQL(roomy, .address = "never_created.db", .transaction_idle_ms = ES_INFINITY,
+       ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
+
+static const es_behaviour *handlers_database = &database;
 
 static es_err run(const char *sql)
 {
-    return es_sql_run(&database, WAIT_MS, sql, es_nil(), NULL);
+    return es_sql_run(handlers_database, WAIT_MS, sql, es_nil(), NULL);
 }
 
 static int64_t row_count(void)
 {
     es_term rows = es_nil();
-    EXPECT_INT(es_sql_run(&database, WAIT_MS, "SELECT n FROM t", es_nil(), &rows), ES_OK);
+    EXPECT_INT(es_sql_run(handlers_database, WAIT_MS, "SELECT n FROM t", es_nil(), &rows), ES_OK);
     return (int64_t)es_list_length(rows);
 }
 
@@ -60,7 +64,7 @@ SIMULATED_STORY(it_is_rolled_back_and_none_of_its_statements_runs_outside_it, ""
     es_start(&database, 0);
     for (int round = 1; round <= 2; round++) {
         const es_pid handler = start_transaction();
-        esi_handler_mark_late(handler.id, true);
+        esi_handler_mark_late(handler.id);
         EXPECT_INT(run("BEGIN"), ES_OK);
         EXPECT_INT(run("INSERT INTO t VALUES (2)"), ES_OK);
         EXPECT_INT(run_in(handler, "INSERT INTO t VALUES (3)"), ES_ECLOSED);
@@ -76,7 +80,7 @@ SIMULATED_STORY(its_commit_or_rollback_does_not_end_the_next_transaction, "")
     es_start(&database, 0);
     for (int round = 1; round <= 2; round++) {
         const es_pid handler = start_transaction();
-        esi_handler_mark_late(handler.id, true);
+        esi_handler_mark_late(handler.id);
         const es_pid next = start_transaction();
         EXPECT_INT(run_in(handler, round == 1 ? "COMMIT" : "ROLLBACK"), round == 1 ? ES_ECLOSED : ES_OK);
         EXPECT_INT(run_in(next, "COMMIT"), ES_OK);
@@ -88,22 +92,74 @@ SIMULATED_STORY(it_may_commit_while_no_query_waits_for_its_connection, "")
 {
     es_start(&database, 0);
     const es_pid handler = start_transaction();
-    esi_handler_mark_late(handler.id, true);
+    esi_handler_mark_late(handler.id);
     es_sleep(10 * WAIT_MS);
     EXPECT_INT(row_count(), 0);
     EXPECT_INT(run_in(handler, "COMMIT"), ES_OK);
     EXPECT_INT(row_count(), 1);
 }
 
-SIMULATED_STORY(a_handler_keeps_it_while_it_is_on_time_or_has_no_late_max, "")
+SIMULATED_STORY(a_handler_keeps_it_while_it_is_on_time, "")
 {
     es_start(&database, 0);
     const es_pid handler = start_transaction();
     EXPECT_INT(run("INSERT INTO t VALUES (2)"), ES_ETIMEOUT);
-    esi_handler_mark_late(handler.id, false);
-    EXPECT(run("INSERT INTO t VALUES (2)") != ES_OK);
     EXPECT_INT(run_in(handler, "COMMIT"), ES_OK);
     EXPECT_INT(row_count(), 1);
+}
+
+static void inserts(es_term parent)
+{
+    const es_err error =
+        es_sql_run(handlers_database, 100 * WAIT_MS, "INSERT INTO t VALUES (2)", es_nil(), NULL);
+    es_send(parent, ES_TUPLE(inserted, (int)error));
+}
+
+/* With the larger database the other query has a connection, and waits for the write lock. */
+static void expect_rollback_only_after_a_pause(const es_behaviour *which)
+{
+    handlers_database = which;
+    es_start(which, 0);
+    const es_pid handler = start_transaction();
+    esi_handler_mark_late(handler.id);
+    es_spawn_link(inserts, es_self());
+    for (int i = 0; i < 10; i++) {
+        es_sleep(PAUSE_MS - 1);
+        EXPECT_INT(run_in(handler, "INSERT INTO t VALUES (1)"), ES_OK);
+    }
+    const int64_t paused_ns = es_now_ns();
+    EXPECT(got(ES_TUPLE(inserted, ES_OK)));
+    const int64_t paused_ms = (es_now_ns() - paused_ns) / 1000000;
+    EXPECT_COMPARE(paused_ms, >=, PAUSE_MS);
+    EXPECT_COMPARE(paused_ms, <, PAUSE_MS + 100);
+    EXPECT_INT(run_in(handler, "COMMIT"), ES_ECLOSED);
+    EXPECT_INT(row_count(), 1);
+    handlers_database = &database;
+}
+
+SIMULATED_STORY(it_gives_up_its_connection_only_after_a_pause_of_half_a_second, "")
+{
+    expect_rollback_only_after_a_pause(&database);
+}
+
+SIMULATED_STORY(it_gives_up_the_write_lock_only_after_such_a_pause, "")
+{
+    expect_rollback_only_after_a_pause(&larger);
+}
+
+SIMULATED_STORY(a_transaction_without_the_write_lock_stays_while_others_wait_for_that, "")
+{
+    handlers_database = &roomy;
+    es_start(&roomy, 0);
+    const es_pid reader = es_spawn(handler_main, es_self());
+    EXPECT_INT(run_in(reader, "BEGIN DEFERRED"), ES_OK);
+    EXPECT_INT(run_in(reader, "SELECT n FROM t"), ES_OK);
+    esi_handler_mark_late(reader.id);
+    const es_pid writer = start_transaction();
+    EXPECT_INT(run("INSERT INTO t VALUES (2)"), ES_ETIMEOUT);
+    EXPECT_INT(run_in(writer, "COMMIT"), ES_OK);
+    EXPECT_INT(run_in(reader, "COMMIT"), ES_OK);
+    handlers_database = &database;
 }
 
 static void waits_for_write_lock(void)
@@ -132,8 +188,8 @@ SIMULATED_STORY(a_late_statement_outside_a_transaction_does_not_shield_it, "")
     es_sleep(WAIT_MS);
     const es_pid waiter = es_spawn(waits_for_write_lock);
     es_sleep(WAIT_MS);
-    esi_handler_mark_late(holder.id, true);
-    esi_handler_mark_late(waiter.id, true);
+    esi_handler_mark_late(holder.id);
+    esi_handler_mark_late(waiter.id);
     EXPECT_INT(es_sql_run(&larger, WAIT_MS, "INSERT INTO t VALUES (2)", es_nil(), NULL), ES_OK);
     EXPECT_GONE(waiter);
 }

@@ -115,7 +115,7 @@ SIMULATED_STORY(a_success_becomes_500_if_its_transaction_stays_open, "")
     EXPECT_INT(status_of("200," WRITE "SELECT 1"), 500);
     EXPECT_INT(status_of("+BEGIN," WRITE "200,+COMMIT"), 500);
     EXPECT_INT(status_of("204,pause"), 204);
-    EXPECT_INT(status_of(WRITE "200,hang"), 500);
+    EXPECT_INT(status_of(WRITE "200,hang"), 504);
     EXPECT_INT(row_count(), 0);
 }
 
@@ -139,7 +139,7 @@ SIMULATED_STORY(a_handler_gets_back_the_time_for_which_its_reads_were_held, "")
     EXPECT_INT(status_of("hold,SELECT 1,SELECT 2,pause,pause,pause,pause,200"), 200);
     EXPECT_COMPARE(es_now_ns() - begin_ns, >, 5400 * INT64_C(1000000));
     EXPECT_INT(status_of("pause,pause,pause,pause,short pause,hold,SELECT 3,200"), 200);
-    EXPECT_INT(status_of("hold,SELECT 4,pause,pause,pause,pause,pause,short pause,200"), 503);
+    EXPECT_INT(status_of("hold,SELECT 4,pause,pause,pause,pause,pause,short pause,200"), 504);
 }
 
 static int64_t error_count;
