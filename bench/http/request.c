@@ -11,8 +11,7 @@ static void hello_get(es_http *request)
     es_http_respond(request, 200, "text/plain", "Hello, World!");
 }
 
-ES_HTTP(web, .listener = {.address = "127.0.0.1:0"}, .counts_malloc = true, .request_ms = 100000,
-        ES_ROUTES({"GET /", hello_get}));
+ES_HTTP(web, .listener = {.address = "127.0.0.1:0"}, .request_ms = 100000, ES_ROUTES({"GET /", hello_get}));
 
 ES_MAIN(args, .schedulers = 1)
 {

@@ -2,7 +2,6 @@
  * scripts/bench-http measures. ../peers/go/http/main.go has the same routes. */
 #include <engset.h>
 #include <engset/http.h>
-#include "guarded.h"
 
 ES_ATOMS(room, push);
 
@@ -76,10 +75,9 @@ static void rows_get(es_http *request)
 }
 
 ES_HTTP(web, .listener = {.setting = "listen", .max_connections = ES_INFINITY},
-        .counts_malloc = COUNTS_MALLOC,
         ES_ROUTES({"GET /plaintext", plaintext_get}, {"GET /socket", socket_get}, {"POST /push", push_post},
                   {"PUT /data", data_put}, {"GET /data", data_get}, {"GET /files/{name}", file_get},
                   {"GET /export", rows_get}));
-ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web)}));
 ES_APPLICATION(bench, .supervisor = &root);
 ES_APPLICATION_MAIN(bench);

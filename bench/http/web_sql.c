@@ -3,7 +3,6 @@
 #include <engset.h>
 #include <engset/http.h>
 #include <engset/sql.h>
-#include "guarded.h"
 
 /* The keys do not fit in 16 bits. */
 enum { FIRST_ID = 100001, ROWS = 10000, QUERIES = 20, TIMEOUT_MS = 30000, STRIDE = 7919 };
@@ -78,11 +77,10 @@ static void transaction_get(es_http *request)
     es_http_respond(request, 200, "application/json", es_sql_to_json(row));
 }
 
-ES_HTTP(web, .listener = {.setting = "listen"}, .counts_malloc = COUNTS_MALLOC,
+ES_HTTP(web, .listener = {.setting = "listen"},
         ES_ROUTES({"GET /plaintext", plaintext_get}, {"GET /json", json_get}, {"GET /query", query_get},
                   {"GET /many/{kind}", many_get}, {"GET /rows", rows_get},
                   {"GET /transaction", transaction_get}));
-ES_SUPERVISOR(root, ES_CHILDREN({.id = "database", ES_START(database)},
-                                {.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "database", ES_START(database)}, {.id = "web", ES_START(web)}));
 ES_APPLICATION(bench, .supervisor = &root);
 ES_APPLICATION_MAIN(bench);

@@ -69,7 +69,7 @@ ES_HTTP(web, .listener = {.address = "0.0.0.0:8080", .setting = "port"},
 /* The listener is started last and stopped first: the port is open while all the others run. */
 ES_SUPERVISOR(root, .intensity = 10, .period_s = 10,
               ES_CHILDREN({.id = "worker", ES_START(work_server, .name = "worker")},
-                          {.id = "listener", ES_START(web), .shutdown_ms = ES_INFINITY}));
+                          {.id = "listener", ES_START(web)}));
 ES_APPLICATION(greeter, .version = "1.0.0", .supervisor = &root);
 
 static void probe(void *arguments)

@@ -94,12 +94,12 @@ class Member:
         self.has_progress = asyncio.Event()
 
     async def request(self, port, line, status, headers='', body=''):
-        """Returns the response's head and the connection. It repeats a request that the server sheds, as the page does."""
+        """Returns the response's head and the connection. It repeats a request that the server sheds or that times out, as the page does."""
         while True:
             reader, writer = await asyncio.open_connection('127.0.0.1', port)
             writer.write(f'{line} HTTP/1.1\r\nHost: a\r\nCookie: {self.cookie}\r\n{headers}Content-Length: {len(body)}\r\n\r\n{body}'.encode())
             head = (await reader.readuntil(b'\r\n\r\n')).decode()
-            if not head.startswith('HTTP/1.1 503'):
+            if not head.startswith(('HTTP/1.1 503', 'HTTP/1.1 504')):
                 assert head.startswith(f'HTTP/1.1 {status}'), head
                 return head, reader, writer
             writer.close()

@@ -100,8 +100,8 @@ class Service(test_new.Installed):
         function, row = re.search(r'```c sketch\n(.*?)```.*?`(.*?)`', MANUAL.read_text(), re.S).groups()
         self.edit('ES_HTTP(', pathlib.Path(__file__).with_name('http_routes.c').read_text() + function + 'ES_HTTP(')
         self.edit('ES_ROUTES(', 'ES_ROUTES(' + row + ROUTES)
-        routes = self.folder / 'src/routes.c'
-        routes.write_text(routes.read_text().replace('.grace_ms = 30000', '.grace_ms = 2000'))  # or an endless loop takes a core for so long
+        if '.grace_ms' not in (self.folder / 'src/routes.c').read_text():
+            self.edit('.has_json_errors', '.grace_ms = 2000, .has_json_errors')  # or an endless loop takes a core for so long
         self.shell('make release CFLAGS=-g')
         self.node, _ = self.start(f'''engset run build/release --name web_shop --set web_shop.listen={self.port} {settings} \\
             --set web_shop.request_ms={LONG_MS} --set 'web_shop.database="{self.database}"' >log 2>&1''', lambda _: is_listening(self.port))
@@ -169,7 +169,7 @@ class Service(test_new.Installed):
         self.sql(403, 'BEGIN', COUNT, 'refuse', 'COMMIT')
         self.wait_until(self.log, lambda log: '{missing_commit,' in log)
         self.set_limit(SHORT_MS)
-        self.sql(503, 'BEGIN', COUNT, 'hang')
+        self.sql(504, 'BEGIN', COUNT, 'hang')
         self.set_limit(LONG_MS)
         self.at_once(2 * WORKERS, lambda: self.sql(200, 'BEGIN', COUNT, COUNT, 'COMMIT'))
         self.assertEqual(self.expect('GET /items/1', 200)['price'], 4 * WORKERS)
@@ -181,12 +181,12 @@ class Service(test_new.Installed):
     def check_time_limit(self, endless_query):
         """Each worker gets a query that never ends, and other requests wait behind those."""
         self.set_limit(SHORT_MS)
-        self.at_once(2 * WORKERS, lambda: self.sql(503, endless_query))
+        self.at_once(2 * WORKERS, lambda: self.sql(504, endless_query))
         self.set_limit(LONG_MS)
         self.at_once(2 * WORKERS, lambda: self.expect('GET /health', 200))
         self.assertNotRegex(self.log(), 'E012[134]')
         self.set_limit(SHORT_MS)
-        self.assertIn('time limit', self.expect('GET /test/loop', 503)['error'])
+        self.assertIn('time limit', self.expect('GET /test/loop', 504)['error'])
         self.set_limit(LONG_MS)
 
     def upgrade_with_short_limit(self):
@@ -214,7 +214,7 @@ class Sqlite(Service):
         self.serve()
         self.add_migration(2, 'ALTER TABLE items ADD COLUMN note TEXT; CREATE TABLE slow AS WITH RECURSIVE ones(n) AS '
                            '(SELECT 1 UNION ALL SELECT n FROM ones) SELECT count(*) FROM ones')
-        self.edit('.size = 16', '.migration_ms = 500, .size = 16')
+        self.edit('ES_SQL(database,', 'ES_SQL(database, .migration_ms = 500,')
         self.shell('make release CFLAGS=-g && engset upgrade web_shop 2 --dry-run')
         self.assertRegex(self.shell('engset upgrade web_shop 2', 1), 'version 1 stays: database: migration 2 has failed.*time limit')
         self.sql(500, 'SELECT note FROM items')
@@ -378,14 +378,14 @@ class Sqlite(Service):
             client.sendall(b'GET /test/text/50000000 HTTP/1.1\r\nHost: a\r\n\r\n')
             self.wait_until(lambda: client.send(b'\n'), lambda _: False)  # it takes no answer
 
-    def test_a_request_gets_503_at_once_if_too_many_wait(self):
-        self.edit('size = 16, .queue_limit = 1000', 'size = 1, .queue_limit = -1')
+    def test_a_request_gets_504_at_once_if_too_many_wait(self):
+        self.edit('.setting = "database",', '.setting = "database", .size = 1, .queue_limit = -1,')
         self.serve()
         holder = self.connect()
         self.addCleanup(holder.close)
         holder.request('POST', '/test/sql', 'BEGIN\nhang')
         self.wait_until(lambda: self.expect('GET /test/node', 200), lambda node: node['hanging'] == 1)
-        self.assertIn('too many', self.expect('GET /health', 503)['error'])
+        self.assertIn('too many', self.expect('GET /health', 504)['error'])
 
     def check_a_route_continues_after_an_error(self):
         self.expect('GET /test/double_free', 500)
@@ -492,13 +492,13 @@ class Postgres(Service):
         self.server.freeze()
         try:
             for _ in range(40):  # these outlast several probes
-                self.at_once(4, lambda: self.expect('GET /health', 503))
+                self.at_once(4, lambda: self.expect('GET /health', 504))
         finally:
             self.server.thaw()
         self.assertIn('current, on trial', self.attempt('engset status web_shop').stdout)  # it warns of the errors
         self.check_fall_back('POST /test/sql', 'SELECT pg_sleep(1000)')
 
-    def test_requests_get_503_while_the_database_is_stopped_and_then_all_is_as_before(self):
+    def test_requests_get_504_while_the_database_is_stopped_and_then_all_is_as_before(self):
         self.serve()
         processes = self.expect('GET /test/node', 200)['processes']
         threads = self.count('task')
@@ -509,10 +509,10 @@ class Postgres(Service):
             stop()
             end = time.monotonic() + OUTAGE_S
             while time.monotonic() < end:
-                self.expect('GET /health', 503)
+                self.expect('GET /health', 504)
                 time.sleep(0.1)
             start()
-            self.assertLess(self.load_stop({200, 503}), LATE_S)
+            self.assertLess(self.load_stop({200, 504}), LATE_S)
 
             self.set_limit(LONG_MS)
             self.load_start()

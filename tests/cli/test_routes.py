@@ -147,7 +147,7 @@ class Failing(Routes):
         database = sqlite3.connect(self.folder / self.database, test_http.LIMIT_S, isolation_level=None)
         database.execute('BEGIN IMMEDIATE')
         self.set_limit(100)
-        self.often(lambda: self.expect('POST /failing/create', 503, '{"name": "cake", "price": 1}'), clients=20)
+        self.often(lambda: self.expect('POST /failing/create', 504, '{"name": "cake", "price": 1}'), clients=20)
         self.wait_until(lambda: self.ask(f'PUT /test/limit/{test_http.LONG_MS}')[0], lambda status: status == 204)
         self.wait_until(lambda: self.expect('GET /held', 200), lambda now: now['held'] == 0)
         database.close()
@@ -196,8 +196,7 @@ class Hanging(Routes):
     HANG = 'GET /backend?limit_ms=100'
 
     def serve_hanging(self, grace_ms, late_max=LATE_MAX):
-        self.edit('.grace_ms = 30000', f'.grace_ms = {grace_ms}')
-        self.edit(f'.late_max = {self.LATE_MAX}', f'.late_max = {late_max}')
+        self.edit('.has_json_errors', f'.grace_ms = {grace_ms}, .late_max = {late_max}, .has_json_errors')
         rows = {f'{method} /{name}': f'{name}_{method.lower()}' for name in ('backend', 'gate') for method in ('PUT', 'GET', 'DELETE')}
         self.serve_with('routes_hanging.c', rows | {'GET /waiting': 'waiting_get', 'GET /locked_backend': 'locked_backend_get'})
         self.expect('PUT /backend', 204)
@@ -209,7 +208,7 @@ class Hanging(Routes):
         return self.expect('GET /test/node', 200)['stranded']
 
     def wait_for_rejection(self):
-        self.wait_until(lambda: self.expect(self.HANG, 503)['error'], lambda error: 'overloaded' in error)
+        self.wait_until(lambda: self.ask(self.HANG), lambda answer: answer[0] == 503 and 'overloaded' in answer[1]['error'])
 
     def check_reports(self, cause, waits_in):
         line = f'GET /backend rejects requests with 503: {cause}.*backend_get'
@@ -227,8 +226,8 @@ class Hanging(Routes):
         self.wait_until(lambda: [self.ask(request)[0] for _ in range(10)], lambda statuses: set(statuses) == {204})
 
     def test_a_route_sheds_while_killed_handlers_have_not_returned_and_is_named(self):
-        self.serve_hanging(grace_ms=0)
-        self.at_once(self.LATE_MAX, lambda: self.expect(self.HANG, 503))
+        self.serve_hanging(grace_ms=1)
+        self.at_once(self.LATE_MAX, lambda: self.expect(self.HANG, 504))
         self.wait_for_rejection()
         self.wait_until(lambda: self.metric('engset_stranded_processes'), lambda count: count >= self.LATE_MAX)
         self.wait_for_rejection()
@@ -237,7 +236,7 @@ class Hanging(Routes):
 
     def test_a_route_does_not_get_the_last_threads(self):
         self.env['ES_SPARE_THREADS'] = '24'
-        self.serve_hanging(grace_ms=test_http.LONG_MS, late_max=0)
+        self.serve_hanging(grace_ms=test_http.LONG_MS, late_max='ES_INFINITY')
         self.wait_for_rejection()
         self.assertIn(self.expect('GET /waiting', 200), range(18, 24))
         self.check_reports("its handlers hold too many of the node's last threads", '(threads)')
@@ -257,11 +256,11 @@ class Hanging(Routes):
 
     def test_the_liveness_probe_fails_for_a_deadlock_but_not_for_a_backend(self):
         count = self.STUCK_MAX + 1
-        self.serve_hanging(grace_ms=0, late_max=0)
-        self.at_once(count, lambda: self.expect(self.HANG, 503))
-        self.at_once(count + 1, lambda: self.expect('GET /locked_backend?limit_ms=100', 503))
+        self.serve_hanging(grace_ms=1, late_max='ES_INFINITY')
+        self.at_once(count, lambda: self.expect(self.HANG, 504))
+        self.at_once(count + 1, lambda: self.expect('GET /locked_backend?limit_ms=100', 504))
         self.expect('PUT /gate', 204)
-        self.at_once(count, lambda: self.expect('GET /gate', 503))
+        self.at_once(count, lambda: self.expect('GET /gate', 504))
         self.wait_until(lambda: self.metric('engset_stranded_processes'), lambda stranded: stranded >= 3 * count)
         self.wait_until(self.stranded, lambda stranded: stranded == count)
         self.wait_until(lambda: self.ask('GET /live')[0], lambda status: status == 503)
@@ -294,7 +293,7 @@ class Ids(Routes):
                        '01' + valid[2:] + '0', f'01{valid[2:]}-more, {valid}'):
             self.assertNotIn(self.id_of('/absent', 404, traceparent=parent), (self.TRACE, '0' * 32))
 
-        ends = [('crash', 500), ('timeout', 503), ('error', 500)] + [('ok', 204)] * 47
+        ends = [('crash', 500), ('timeout', 504), ('error', 500)] + [('ok', 204)] * 47
         with concurrent.futures.ThreadPoolExecutor(len(ends)) as pool:
             ids = list(pool.map(lambda client: self.id_of(f'/end/{ends[client][0]}/{client}', ends[client][1]), range(len(ends))))
         self.assertEqual(len(set(ids)), len(ends))
@@ -312,7 +311,7 @@ class Libraries(Routes):
     def time_out(self, name):
         """Returns the size of the heap afterwards, in KiB."""
         self.set_limit(5)
-        self.repeat(f'GET /library/{name}?forever', 503)
+        self.repeat(f'GET /library/{name}?forever', 504)
         self.wait_until(lambda: self.ask(f'PUT /test/limit/{test_http.LONG_MS}')[0], lambda status: status == 204)
         return self.expect('GET /heap', 200)
 

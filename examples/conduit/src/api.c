@@ -88,21 +88,20 @@ int64_t api_time_left_ms(es_http *request)
 
 /* ---- the database ---- */
 
-/* The request times out just before its query, so that the timeout counts against a version on trial. The route
- * then has .grace_ms to return. The database's error may quote the data of others, so only the log gets it. */
+/* The request times out just before its query, so that the timeout counts against a version on trial. Each
+ * statement of a late route gets a second. The database's error may quote the data of others, so only the log gets it. */
 bool api_run(es_http *request, const char *sql, es_term parameters, es_term *rows)
 {
     const int64_t left_ms = api_time_left_ms(request);
-    const bool has_failed = es_http_status(request) >= 400 || left_ms == 0;
-    if (has_failed && strncasecmp(sql, "ROLLBACK", strlen("ROLLBACK")) != 0)
-        return api_reject(request, 503, "the request has exceeded its time limit");
-    const es_err error = es_sql_run(&database, left_ms + 100, sql, parameters, rows);
+    if (es_http_status(request) >= 400 && strncasecmp(sql, "ROLLBACK", strlen("ROLLBACK")) != 0)
+        return false;
+    const es_err error = es_sql_run(&database, left_ms > 0 ? left_ms + 100 : 1000, sql, parameters, rows);
     if (error == ES_ERANGE)
         return api_reject(request, 422, "a value does not fit into the database");
     if (error == ES_EEXIST)
         return api_reject(request, 422, "this conflicts with the stored data");
     if (error == ES_EFULL || error == ES_EBUSY || error == ES_ETIMEOUT || error == ES_ECLOSED)
-        return api_reject(request, 503, "the database is not available");
+        return api_reject(request, 504, "the database is not available");
     es_must(error);
     return true;
 }

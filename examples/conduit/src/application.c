@@ -6,7 +6,7 @@
 ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
               ES_CHILDREN({.id = "database", ES_START(database)},
                           {.id = "hashers", ES_START(hasher_pool, .name = "hashers")},
-                          {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
+                          {.id = "listener", ES_START(web, .name = "listener")}));
 
 /* Runs at the start, and before each change to this version. An error rejects the start or the upgrade. */
 static es_err application_setup(void)
@@ -21,5 +21,4 @@ static es_err application_setup(void)
 }
 
 ES_APPLICATION(conduit, .version = VERSION, .supervisor = &root, .setup = application_setup,
-               .reads_environment = true,
-               .env = "#{database => \"conduit.db\", token_key => \"\", request_ms => 5000}");
+               .reads_environment = true, .env = "#{database => \"conduit.db\", token_key => \"\"}");

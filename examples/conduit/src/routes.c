@@ -1,4 +1,4 @@
-/* routes.c - the HTTP server: its middleware, and the table of routes. The Makefile defines GUARDED. */
+/* routes.c - the HTTP server: its middleware, and the table of routes. */
 #include "conduit.h"
 
 /* Pages of any origin may call the API. That is safe because a token is never sent implicitly, as a cookie is. */
@@ -12,7 +12,7 @@ static void cors_allow(es_http *request)
     es_http_respond(request, 204, NULL, "");
 }
 
-/* For a load balancer. The query responds with 503 if the database is unavailable. */
+/* For a load balancer. The query responds with 504 if the database is unavailable. */
 static void health_get(es_http *request)
 {
     es_http_configure(request, .is_probe = true);
@@ -46,5 +46,4 @@ static const es_http_route routes[] = {
 };
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen"}, .routes = routes,
-        .before = cors_allow, .probe = api_probe, .grace_ms = 30000, .late_max = 16, .counts_malloc = GUARDED,
-        .reads_settings = true, .has_json_errors = true);
+        .before = cors_allow, .probe = api_probe, .has_json_errors = true);
