@@ -4,16 +4,16 @@
 #define HTTP_SPACE_H
 
 #include <engset/memory.h>
-#include "listener/protocol.h"
+#include "listener/handler_control.h"
 
 /* As es_realloc(), which holds both blocks for a moment. */
 static inline void *esi_http_resize(void *block, size_t old_bytes, size_t new_bytes)
 {
     enum { OVERHEAD_BYTES = 128 };
-    esi_protocol_host()->raise_memory_limit((int64_t)new_bytes + (block ? 0 : OVERHEAD_BYTES));
+    esi_handler_raise_memory_limit((int64_t)new_bytes + (block ? 0 : OVERHEAD_BYTES));
     block = es_realloc(block, new_bytes);
     if (old_bytes)
-        esi_protocol_host()->raise_memory_limit(-(int64_t)old_bytes);
+        esi_handler_raise_memory_limit(-(int64_t)old_bytes);
     return block;
 }
 

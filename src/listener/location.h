@@ -13,6 +13,6 @@ struct esi_location {
 
 /* This is slow, so after ten calls in one second the strings are empty. Call from: another process, outside the
  * runtime. */
-void esi_location_find(es_pid pid, struct esi_location *out);
+ES_API void esi_location_find(es_pid pid, struct esi_location *out);
 
 #endif

@@ -10,10 +10,10 @@
  *   ES_ENOTFOUND  the file is missing or unreadable, or a symbolic link leads out of the directory
  *   ES_EINVAL     the directory is missing
  *   ES_EOS, ES_ENOMEM */
-int esi_file_open_within(const char *path, size_t directory_bytes);
+ES_API int esi_file_open_within(const char *path, size_t directory_bytes);
 
 /* Gives a duplicate of `fd` to `pid`, as by es_fd_give(), and returns it. Negative: that has failed. */
-int esi_file_share(int fd, es_pid pid);
+ES_API int esi_file_share(int fd, es_pid pid);
 
 /* Sends up to `size` bytes of `file` to a nonblocking socket without copying them, and returns their number. It
  * returns 0 after an error, and if they are not in the page cache: the caller then reads and writes them. */

@@ -3,7 +3,7 @@
 #include "boundary.h"
 #include "bounds.h"
 #include "expect.h"
-#include "listener/protocol.h"
+#include "listener/handler_control.h"
 #include "proc/process/limit_kill.h"
 #include "proc/schedule/schedule.h"
 
@@ -28,7 +28,7 @@ static void expect_killed_at_bound(void (*holder)(void))
     const es_ref monitor = es_monitor(pid);
     REPEAT_UNTIL(has_begun, es_sleep(1));
     const int64_t bound_ns = es_deadline_in_ms(BOUND_MS);
-    esi_protocol_host()->kill_by_limit(pid);
+    esi_handler_kill_by_limit(pid);
     const bool is_killed = got_down(monitor, pid, es_am_killed);
     event_post(&may_continue);
     EXPECT(is_killed);
@@ -90,7 +90,7 @@ STORY_WITH(so_is_one_that_gets_its_lock_after_the_watchdog_has_seen_the_limit, 1
     const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = 1 << 20), waits_for_lock);
     const es_ref monitor = es_monitor(pid);
     REPEAT_UNTIL(has_begun == 2, es_sleep(1));
-    esi_protocol_host()->kill_by_limit(pid);
+    esi_handler_kill_by_limit(pid);
     es_sleep(200); /* the watchdog sees it after 10 ms */
     event_post(&is_released);
     pthread_join(thread, NULL);

@@ -6,7 +6,7 @@
 #include "bounds.h"
 #include "expect.h"
 #include "library.h"
-#include "listener/protocol.h"
+#include "listener/handler_control.h"
 #include "proc/libc/held_locks.h"
 
 ES_ATOMS(inside, ping, pong, observer);
@@ -59,7 +59,7 @@ static void play_both(void (*body)(void))
 
 static void expire(es_pid pid)
 {
-    esi_protocol_host()->kill_by_limit(pid);
+    esi_handler_kill_by_limit(pid);
 }
 
 /* Starts a process with a memory limit, and waits until it has sent `inside`. */

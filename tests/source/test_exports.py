@@ -3,6 +3,7 @@ was built, with engset/tls.h, and libengset-http.so with engset/http.h. The libr
 
 Every exported name starts with es_ or esi_ (the second for what public inline functions and macros call), and
 every ES_API function is there. The headers are read after the preprocessor, so macros that declare count too.
+The version ENGSET_PRIVATE is for Engset's own libraries, and no part of the interface.
 """
 import re
 import sys
@@ -42,7 +43,7 @@ def exported(library):
     if status:
         sys.exit(said)
     rows = [line.split() for line in said.splitlines()]
-    return {row[-1].split('@')[0] for row in rows if row[-2] not in 'Aa'}
+    return {row[-1].split('@')[0] for row in rows if row[-2] not in 'Aa' and not row[-1].endswith('@ENGSET_PRIVATE')}
 
 
 if __name__ == '__main__':

@@ -45,7 +45,7 @@ def version_faults(root: pathlib.Path, libraries: list[pathlib.Path], coming: st
     today = dict(symbol.partition('@@')[::2] for library in libraries for symbol in defined(library, '--dynamic'))
     faults = [f'{name} was released, and is not exported any more' for name in released if name not in today]
     return faults + [f'{name} has the version "{version}", and should have {released.get(name, coming)}'
-                     for name, version in today.items() if version != released.get(name, coming)]
+                     for name, version in today.items() if version != released.get(name, coming) and (name in released or version != 'ENGSET_PRIVATE')]
 
 
 def script_faults(script: pathlib.Path, coming: str) -> list[str]:

@@ -3,7 +3,7 @@
 #include "../boundary/boundary.h"
 #include "bounds.h"
 #include "expect.h"
-#include "listener/protocol.h"
+#include "listener/handler_control.h"
 #include "proc/fault/leaked_bytes.h"
 #include "proc/fault/stuck.h"
 #include "proc/node/status.h"
@@ -115,7 +115,7 @@ static void kill_holder(void (*holder)(void), bool is_late)
     EXPECT_SOON(is_waiting(pid));
     if (is_late)
         esi_handler_mark_late(pid.id);
-    esi_protocol_host()->kill_by_limit(pid);
+    esi_handler_kill_by_limit(pid);
     es_send(pid, go);
     EXPECT(got_down(monitor, pid, es_am_killed));
     EXPECT_INT(pthread_mutex_trylock(&first), 0);

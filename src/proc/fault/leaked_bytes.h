@@ -3,9 +3,7 @@
 #ifndef PROC_FAULT_LEAKED_BYTES_H
 #define PROC_FAULT_LEAKED_BYTES_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include <engset/base.h>
 
 /* Moves the charge of an exiting process here: process/malloc_use.h. Without memory it stays uncounted. In the
  * runtime. */
@@ -22,6 +20,6 @@ int64_t esi_leaked_bytes_total(void);
 int64_t esi_leaked_bytes_max(int64_t memory_limit_bytes);
 
 /* Has more than that leaked? It may read files. */
-bool esi_leaked_bytes_are_too_many(void);
+ES_API bool esi_leaked_bytes_are_too_many(void);
 
 #endif

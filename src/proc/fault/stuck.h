@@ -15,7 +15,7 @@
 #ifndef PROC_FAULT_STUCK_H
 #define PROC_FAULT_STUCK_H
 
-#include <stdint.h>
+#include <engset/base.h>
 
 /* Forgets the counts of an earlier node. */
 void esi_stuck_start(void);
@@ -25,6 +25,6 @@ void esi_stuck_start(void);
 uint64_t esi_stuck_tick(uint64_t now_ns, uint64_t lived_ns);
 
 /* Returns the last count. Any thread. */
-int esi_stuck_count(void);
+ES_API int esi_stuck_count(void);
 
 #endif

@@ -18,10 +18,6 @@ void **esi_terminate_hook_at_top(struct esi_process *self);
 /* As esi_end_main(), called from the process's own main function, which returns the result. */
 void **esi_end_at_top(struct esi_process *self);
 
-/* As es_exit() with an orderly reason, but `self` ends when its function has returned, which it must do next. No frames
- * are left then, so none has to be searched or cleared. `self` has neither a terminate hook nor an exit tag. */
-void esi_end_at_return(struct esi_process *self, es_term reason);
-
 /* Ends, on the worker thread's stack, a process that never got a stack: it owns nothing whose destructor
  * would need one. */
 void esi_end_without_stack(struct esi_process *p);

@@ -1,0 +1,48 @@
+/* listener/handler_control.h - starts, examines and kills the processes of HTTP handlers, for libengset-http.
+ *
+ * Call from: any process, outside the runtime. */
+#ifndef LISTENER_HANDLER_CONTROL_H
+#define LISTENER_HANDLER_CONTROL_H
+
+#include <engset/term.h>
+#include "base/transaction_observer.h"
+#include "proc/affinity/thread_gate.h"
+
+/* What a late handler does at one moment. */
+enum esi_late_state {
+    ESI_LATE_WAITS,     /* without a thread */
+    ESI_LATE_BLOCKS,    /* its thread sleeps in the kernel */
+    ESI_LATE_COMPUTES,  /* or waits only for a core */
+    ESI_LATE_ABANDONED, /* whatever it does: esi_handler_abandon() */
+};
+
+/* Is this a guarded build? */
+ES_API bool esi_handlers_are_guarded(void);
+
+/* False: `spec` lies in another version than the current one. */
+ES_API bool esi_handlers_are_current(const void *spec);
+
+/* Does `address` lie in a read-only segment? */
+ES_API bool esi_is_constant(const void *address);
+
+/* The caller handles a request of `route`: proc/process/handler.h. `label`, which may be NULL, also names its leaks.
+ * False: the next function may not find the gate open. */
+ES_API bool esi_handler_start(const void *route, const char *label,
+                              struct esi_transaction_observer *observer);
+ES_API enum esi_gate esi_handler_check_gate(const void *route, es_pid *holder);
+
+/* Raises the caller's limit. `bytes` may be negative. */
+ES_API void esi_handler_raise_memory_limit(int64_t bytes);
+
+ES_API enum esi_late_state esi_handler_examine(es_pid pid);
+
+/* Kills a local process, also in an es_defer() function after its es_exit(). */
+ES_API void esi_handler_kill(es_pid pid);
+
+/* The same, after its last unlock: proc/process/limit_kill.h. */
+ES_API void esi_handler_kill_by_limit(es_pid pid);
+
+/* Has it been killed without having returned yet? See proc/process/end_state.h. */
+ES_API bool esi_handler_is_zombie(es_pid pid);
+
+#endif
