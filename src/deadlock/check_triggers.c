@@ -26,10 +26,23 @@ static const struct esi_search new_cycles = {
 
 static struct esi_log_limit log_limit;
 
+/* A call or a start counts for a cycle even if it has a timeout. */
+static bool cycle_may_end(const struct esi_cycle *cycle)
+{
+    for (uint32_t i = 0; i < cycle->shown; i++) {
+        const enum esi_wait_kind kind = cycle->waits[i].awaited.kind;
+        if (kind == ESI_WAIT_CALL || kind == ESI_WAIT_START)
+            return true;
+    }
+    return cycle->shown < cycle->length;
+}
+
 /* A late HTTP handler is spared because its wait may end. This one will not, and its kill frees the others. */
 static void cycles_abandon_handlers(const struct esi_cycle *cycles)
 {
     for (const struct esi_cycle *cycle = cycles; cycle; cycle = cycle->next) {
+        if (cycle_may_end(cycle))
+            continue;
         for (uint32_t i = 0; i < cycle->shown; i++)
             esi_handler_abandon(cycle->waits[i].process.id);
     }

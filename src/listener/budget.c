@@ -24,7 +24,7 @@ struct total {
 };
 
 struct esi_budget {
-    struct total *total; /* NULL: there was no memory */
+    struct total *total; /* NULL: it is closed, or there was no memory */
     struct esi_list in_waiting;
     size_t bytes; /* its part of the total */
     uint64_t owner;
@@ -80,6 +80,7 @@ static void budget_close(void *resource)
     esi_enter();
     pthread_mutex_lock(&lock);
     budget_resize(budget, 0);
+    budget->total = NULL; /* an older destructor may still send */
     total->share_count--;
     if (total->share_count == 0) {
         esi_assert(total->bytes == 0);
@@ -153,7 +154,7 @@ static void budget_enforce(struct esi_budget *grown)
 
 bool esi_budget_set(struct esi_budget *budget, size_t queued_bytes)
 {
-    if (queued_bytes == budget->queued_bytes)
+    if (!budget->total || queued_bytes == budget->queued_bytes)
         return !budget->is_evicted;
     esi_enter();
     pthread_mutex_lock(&lock);

@@ -14,8 +14,8 @@ struct rlimit esi_fd_limit_original(void);
 /* Sets that limit. */
 void esi_fd_limit_restore(void);
 
-/* Returns `fd`, a new connection, or a duplicate that replaces it and has a number that select() cannot use. Call in
- * the runtime. */
+/* Returns `fd`, a new connection or served file, or a duplicate that replaces it and has a number that select() cannot
+ * use. Call in the runtime. */
 int esi_fd_spare_low_number(int fd);
 
 #endif

@@ -17,6 +17,7 @@
 #include "platform/os.h"
 #include "platform/valgrind.h"
 #include "port/blocking.h"
+#include "port/fd_limit.h"
 #include "proc/node/status.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
@@ -88,6 +89,7 @@ static int file_open_cached(const char *path)
 /* A negative `fd` is returned as it is. */
 static int file_own(struct esi_process *self, int fd)
 {
+    fd = esi_fd_spare_low_number(fd);
     const es_err error = fd >= 0 ? esi_own_fd(self, fd) : ES_OK;
     if (error == ES_OK)
         return fd;

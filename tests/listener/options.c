@@ -75,24 +75,31 @@ REAL_STORY(both_ends_of_a_connection_have_keepalive_by_default, 1, "")
 }
 
 ES_LISTENER(activated, .server = &probe_server, .socket_name = "web");
+ES_LISTENER(activated_slow, .server = &probe_server, .socket_name = "web", .socket.keepalive_ms = 90000);
+ES_LISTENER(activated_off, .server = &probe_server, .socket_name = "web", .socket.keepalive_ms = ES_INFINITY);
 
-/* Returns the idle time of a connection, if the stored socket has `idle_s`. 0: it has no keepalive. */
-static int idle_s_of_stored(int idle_s)
+/* Returns the idle time of a connection, if the stored socket has `idle_s`. 0 stands for no keepalive. */
+static int idle_s_of_stored(const es_behaviour *listener, int idle_s)
 {
     es_address at;
     const es_listen_options options = {.keepalive_ms = idle_s ? 1000L * idle_s : ES_INFINITY};
     EXPECT_INT(es_address_parse("127.0.0.1:0", &at), ES_OK);
     EXPECT_INT(es_socket_store("web", es_listen(&at, &options)), ES_OK);
-    const es_pid server = server_of(&activated);
+    const es_pid server = server_of(listener);
     EXPECT_INT(es_socket_remove("web"), ES_OK);
-    EXPECT_INT(option_of(server, SOL_SOCKET, SO_KEEPALIVE), 1);
-    return option_of(server, IPPROTO_TCP, TCP_KEEPIDLE);
+    return option_of(server, SOL_SOCKET, SO_KEEPALIVE) ? option_of(server, IPPROTO_TCP, TCP_KEEPIDLE) : 0;
 }
 
 REAL_STORY(a_stored_socket_gets_keepalive_unless_it_has_its_own, 1, "")
 {
-    EXPECT_INT(idle_s_of_stored(0), 60);
-    EXPECT_INT(idle_s_of_stored(7), 7);
+    EXPECT_INT(idle_s_of_stored(&activated, 0), 60);
+    EXPECT_INT(idle_s_of_stored(&activated, 7), 7);
+}
+
+REAL_STORY(an_explicit_keepalive_replaces_that_of_a_stored_socket, 1, "")
+{
+    EXPECT_INT(idle_s_of_stored(&activated_slow, 60), 90);
+    EXPECT_INT(idle_s_of_stored(&activated_off, 60), 0);
 }
 
 REAL_STORY(a_unix_socket_has_its_mode_whatever_the_umask, 1, "")

@@ -7,6 +7,7 @@
 #include "bounds.h"
 #include "expect.h"
 #include "port/descriptor.h"
+#include "port/file_serve.h"
 #include "streams.h"
 
 enum { ORIGINAL = 700, CONNECTIONS = 600 };
@@ -100,6 +101,14 @@ LOW_STORY(connections_leave_half_of_the_numbers_of_select_free)
 {
     EXPECT_COMPARE(connections_open(100), <, FD_SETSIZE / 2);
     EXPECT_COMPARE(connections_open(CONNECTIONS), >, FD_SETSIZE);
+    for (int fd = FD_SETSIZE / 2; fd < FD_SETSIZE; fd++)
+        EXPECT_INT(fcntl(fd, F_GETFD), -1);
+}
+
+LOW_STORY(so_do_served_files)
+{
+    for (int i = 0; i < CONNECTIONS / 2; i++)
+        EXPECT_COMPARE(esi_file_share(esi_file_open_within("/dev/null", strlen("/dev")), es_self()), >=, 0);
     for (int fd = FD_SETSIZE / 2; fd < FD_SETSIZE; fd++)
         EXPECT_INT(fcntl(fd, F_GETFD), -1);
 }

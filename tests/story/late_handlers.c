@@ -74,6 +74,29 @@ REAL_STORY(the_handlers_in_a_cycle_are_abandoned_and_no_other, 1, "")
     expect_killed(other);
 }
 
+static void calls_its_partner(void)
+{
+    es_pid partner = ES_NO_PID;
+    esi_handler_begin(es_self().id, &route, NULL);
+    es_receive
+        es_case(ES_TUPLE(go, &partner)) {
+        }
+    (void)!es_try_ask(partner, go, patience_ms(), ES_ANY);
+    waits();
+}
+
+SIMULATED_STORY(the_handlers_in_a_cycle_of_calls_are_not_abandoned, "")
+{
+    const es_pid pids[] = {es_spawn(calls_its_partner), es_spawn(calls_its_partner)};
+    for (int i = 0; i < 2; i++)
+        es_send(pids[i], ES_TUPLE(go, pids[1 - i]));
+    es_sleep(2 * patience_ms()); /* a search precedes the first timeout */
+    for (int i = 0; i < 2; i++) {
+        EXPECT(!esi_handler_is_abandoned(pids[i].id));
+        es_send_exit(pids[i], es_am_kill);
+    }
+}
+
 /* ---- the last unlock ---- */
 
 static pthread_mutex_t first = PTHREAD_MUTEX_INITIALIZER, second = PTHREAD_MUTEX_INITIALIZER;
