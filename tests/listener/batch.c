@@ -264,25 +264,6 @@ STORY(held_output_is_sent_once_after_a_stop_a_crash_or_a_kill, "")
     }
 }
 
-ES_LISTENER(narrow, .server = &subscriber, LOOPBACK, .batches_output = true,
-            .socket.send_buffer_bytes = 2048);
-
-/* The connection joins the total when it first blocks, so it leaves it before its last write. */
-SIMULATED_STORY(held_output_that_the_socket_does_not_take_at_a_kill_is_not_counted, "")
-{
-    static char bytes[BIG];
-    const struct client client = client_of(&narrow);
-    send_together(client.server, "x", dawdle);
-    EXPECT_READ(client.fd, "x");
-    es_send(client.server, es_bytes(big, BIG));
-    EXPECT_INT(es_read_exactly(client.fd, bytes, BIG, soon()), BIG);
-    es_sleep(1000);
-    memset(bytes, 'y', 15000);
-    send_together(client.server, bytes, die);
-    es_sleep(1000);
-    EXPECT_COMPARE(rest_of(client.fd), <, 15000);
-}
-
 STORY(a_callback_that_waits_can_flush_held_output_first, "")
 {
     const struct client client = client_of(&batching);

@@ -180,6 +180,34 @@ ORDERED_STORY(an_evicted_connection_stays_if_its_client_has_caught_up)
     EXPECT_SERVED(late);
 }
 
+static void share_grow(void *share)
+{
+    EXPECT(esi_budget_set(*(struct esi_budget **)share, PART));
+}
+
+static void joins_after_its_destructor(void)
+{
+    struct esi_budget **share = (struct esi_budget **)es_alloc(sizeof *share);
+    EXPECT_INT(es_own((void *)share, share_grow), ES_OK);
+    *share = esi_budget_open(0);
+}
+
+static void joins_briefly(void)
+{
+    esi_budget_open(0);
+    es_sleep(1000);
+}
+
+/* A kill sends held output by such a destructor. The last share checks that the total is 0. */
+ORDERED_STORY(output_after_a_share_has_closed_is_not_counted)
+{
+    const es_pid last = es_spawn(joins_briefly);
+    es_sleep(1);
+    es_spawn(joins_after_its_destructor);
+    es_sleep(2000);
+    EXPECT(!es_is_alive(last));
+}
+
 /* ---- the default ---- */
 
 REAL_STORY(the_default_is_a_quarter_of_the_memory, 1, "")

@@ -116,6 +116,7 @@ SIMULATED_STORY(a_success_becomes_500_if_its_transaction_stays_open, "")
     EXPECT_INT(status_of("+BEGIN," WRITE "200,+COMMIT"), 500);
     EXPECT_INT(status_of("204,pause"), 204);
     EXPECT_INT(status_of(WRITE "200,hang"), 504);
+    es_sleep(60 * SECOND); /* the late handler returns */
     EXPECT_INT(row_count(), 0);
 }
 
