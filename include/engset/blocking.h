@@ -69,10 +69,10 @@ ES_API void esi_blocking_end(const bool *is_outermost);
  * delays other processes as it does outside a block. Put that one into an inner block: blocks nest. A fault,
  * es_exit() and an exit signal act as in any code, and the destructors of es_own() run in the same thread.
  *
- * Past es_options.dedicated_thread_limit the block takes a spare thread, and without one it keeps its
- * scheduler. If other processes then share its thread, the process first moves to another one, provided that
- * it can. In a simulated world, in a node that the program's loop drives, and in a thread outside the runtime
- * it is a plain block. Any thread. */
+ * Near es_options.dedicated_thread_limit the process first waits, without a thread, while other calls of this
+ * block hold most of the threads. Past the limit the block takes a spare thread, which others may use while
+ * it waits in Engset, and without one it keeps its scheduler. In a simulated world, in a node that the
+ * program's loop drives, and in a thread outside the runtime it is a plain block. Any thread. */
 #define ES_BLOCKING ESI_BLOCKING(ESI_COUNTER)
 
 /* The loop has no condition, so that the compiler knows that the block runs, and once. */

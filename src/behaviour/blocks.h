@@ -6,6 +6,7 @@
 #include <engset/blocking.h>
 #include <engset/server.h>
 #include "behaviour/gen.h"
+#include "proc/schedule/schedule.h"
 
 /* The mark stands among the extra fields, for which each message is checked anyway. */
 static inline bool esi_server_blocks(const struct esi_gen *gen)
@@ -13,14 +14,15 @@ static inline bool esi_server_blocks(const struct esi_gen *gen)
     return __builtin_expect(gen->more != NULL, 0) && gen->more->blocks;
 }
 
-/* Returns the answer of `call`, which runs as in ES_BLOCKING if `blocks` is true. */
+/* Returns the answer of `call`, which runs as in ES_BLOCKING if `blocks` is true. Each kind of server has its own site,
+ * for which the macro uses the variable `gen`. */
 #define ESI_CALLBACK(blocks, call) ((blocks) ? ESI_BLOCKING_CALLBACK(call) : (call))
-#define ESI_BLOCKING_CALLBACK(call)                     \
-    __extension__({                                     \
-        const bool is_outermost = esi_blocking_begin(); \
-        const es_answer callback_answer = (call);       \
-        esi_blocking_end(&is_outermost);                \
-        callback_answer;                                \
+#define ESI_BLOCKING_CALLBACK(call)                                      \
+    __extension__({                                                      \
+        const bool is_outermost = esi_blocking_begin_at(gen->behaviour); \
+        const es_answer callback_answer = (call);                        \
+        esi_blocking_end(&is_outermost);                                 \
+        callback_answer;                                                 \
     })
 
 static inline bool esi_behaviour_blocks(const es_behaviour *server)

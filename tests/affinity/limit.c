@@ -10,7 +10,7 @@ enum { LIMIT = 3, CROWD = 40 };
 /* Shares its thread, so it cannot rely on the thread's variables. */
 static void stays_on_its_thread(void)
 {
-    es_pin();
+    KEEP_THREAD();
     const pid_t thread = gettid();
     waits_for_go();
     for (int i = 0; i < CROWD; i++) {
@@ -19,22 +19,9 @@ static void stays_on_its_thread(void)
     }
 }
 
-/* A thread counts only once its scheduler picks another process. One that has stolen a pinned process may stay idle. */
-static struct crowd crowd_start_dedicated(void)
-{
-    enum { TRIES = 100 };
-    struct crowd crowd = crowd_start(LIMIT, waits_pinned);
-    for (int i = 0; i < TRIES && node_info().dedicated_threads < LIMIT; i++) {
-        crowd_finish(crowd);
-        EXPECT_DEDICATED(0);
-        crowd = crowd_start(LIMIT, waits_pinned);
-    }
-    return crowd;
-}
-
 static void expect_shared_past_limit(void)
 {
-    const struct crowd first = crowd_start_dedicated();
+    const struct crowd first = crowd_start(LIMIT, waits_pinned);
     EXPECT_DEDICATED(LIMIT);
     const struct crowd others = crowd_start(CROWD, stays_on_its_thread);
     EXPECT_INT(node_info().dedicated_threads, LIMIT);
@@ -89,6 +76,63 @@ LIMITED_STORY(below_the_limit_again_new_processes_avoid_the_shared_threads, 1)
     EXPECT_DEDICATED(LIMIT);
     crowd_finish(later);
     crowd_finish(sharers);
+}
+
+/* ---- pins ---- */
+
+static _Atomic(int) pinned_count;
+
+static void counts_and_waits_pinned(void)
+{
+    es_pin();
+    EXPECT_COMPARE(++pinned_count, <=, LIMIT);
+    waits_with_own_thread();
+    pinned_count--;
+    if (es_self().id % 2) /* the others give their threads back by their exit */
+        es_unpin();
+}
+
+static void expect_pins_in_turn(void)
+{
+    const struct crowd crowd = crowd_start(4 * LIMIT, counts_and_waits_pinned);
+    REPEAT_UNTIL(pinned_count == LIMIT, es_sleep(1));
+    crowd_finish(crowd);
+}
+
+LIMITED_STORY(at_the_limit_a_pin_waits_for_a_thread_of_its_own, 1)
+{
+    expect_pins_in_turn();
+}
+
+LIMITED_STORY(it_also_does_so_on_several_schedulers, 4)
+{
+    expect_pins_in_turn();
+}
+
+LIMITED_STORY(a_process_that_waits_for_a_pin_leaves_a_shared_thread_or_can_be_killed, 1)
+{
+    const struct crowd first = crowd_start(LIMIT, waits_pinned);
+    const struct crowd sharers = crowd_start(2, stays_on_its_thread);
+    const struct crowd later = crowd_start(2, waits_pinned);
+    crowd_kill(crowd_start(2, waits_pinned));
+    crowd_finish(first);
+    crowd_finish(later);
+    crowd_finish(sharers);
+}
+
+static void pins_while_it_keeps_a_shared_thread(void)
+{
+    KEEP_THREAD();
+    es_pin();
+}
+
+LIMITED_STORY(one_that_cannot_leave_exits_with_system_limit, 1)
+{
+    const struct crowd first = crowd_start(LIMIT, waits_pinned);
+    const struct crowd sharers = crowd_start(1, stays_on_its_thread);
+    EXPECT(ends_with(pins_while_it_keeps_a_shared_thread, es_am_system_limit));
+    crowd_finish(sharers);
+    crowd_finish(first);
 }
 
 /* ---- both limits together ---- */

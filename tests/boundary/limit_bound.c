@@ -53,10 +53,18 @@ STORY_WITH(a_holder_that_blocks_forever_is_killed_at_the_bound, 1, "", play_brie
     expect_killed_at_bound(holds_and_blocks);
 }
 
+static void blocks_as_neighbour(void)
+{
+    KEEP_THREAD();
+    waits_for_go();
+    blocks();
+}
+
 static void holds_beside_a_neighbour(void)
 {
+    const es_pid neighbour = start_waiting(blocks_as_neighbour);
     pthread_mutex_lock(&mutex);
-    es_spawn(blocks);
+    es_send(neighbour, go);
     waits();
 }
 

@@ -297,55 +297,6 @@ NODE_STORY(processes_below_a_library_without_a_lock_take_turns, .schedulers = 1,
     }
 }
 
-/* ---- a real wait ---- */
-
-static void waits_under_lock(void)
-{
-    library_call_locked(waits_for_go);
-}
-
-static void waits_after_lock(void)
-{
-    library_call_locked(yields);
-    waits_for_go();
-}
-
-static void waits_in_section(void)
-{
-    ES_BLOCKING {
-        library_call_locked(waits_for_go);
-    }
-}
-
-static void waits_in_each_way(void)
-{
-    void (*const ways[])(void) = {waits_under_lock, waits_under_lock, waits_after_lock, waits_in_section};
-    for (size_t i = 0; i < COUNT_OF(ways); i++) {
-        const es_pid pid = start_waiting(ways[i]);
-        es_send(pid, go);
-        wait_for_end(pid);
-    }
-}
-
-CASE(the_log_names_a_wait_under_a_lock_on_a_shared_thread_once, 1, "")
-{
-    static const char warning[] = "while it holds a lock";
-    static char text[1 << 16];
-    const int log_fd = memfd_create("log", MFD_CLOEXEC), saved_fd = dup(STDERR_FILENO);
-    story_begin(waits_in_each_way);
-    dup2(log_fd, STDERR_FILENO);
-    const es_options options = {.schedulers = 1, .dedicated_thread_limit = 1};
-    const int status = es_run(story_first_past_limit, NULL, &options);
-    dup2(saved_fd, STDERR_FILENO);
-    story_check(status, "real node", 0);
-    assert_true(pread(log_fd, text, sizeof text - 1, 0) > 0);
-    const char *first = strstr(text, warning);
-    assert_non_null(first);
-    assert_null(strstr(first + 1, warning));
-    close(log_fd);
-    close(saved_fd);
-}
-
 int main(int argc, char **argv)
 {
     module_path = argv[argc - 1];

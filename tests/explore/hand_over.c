@@ -149,7 +149,7 @@ static void came_back_to_end(void)
     explore_expect(was_lost);
     explore_expect(was_stranded == esi_process_was_stranded(p));
     explore_expect(esi_node.stranded_count == 0);
-    explore_expect(!stage_worker(0)->is_stranded);
+    explore_expect(!stage_worker(0)->stranded_ns);
     explore_expect(p->inbox != ESI_INBOX_CLOSED);
     if (pushed && !was_stranded)
         explore_expect(esi_inbox_has_any(&p->inbox) || p->taken == block);

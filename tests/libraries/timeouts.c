@@ -45,9 +45,9 @@ static void times_out(void)
     thread_after = gettid();
 }
 
-static void times_out_pinned(void)
+static void times_out_on_its_thread(void)
 {
-    es_pin();
+    KEEP_THREAD();
     times_out();
 }
 
@@ -114,7 +114,7 @@ static void times_out_in_a_shared_thread(void)
     cooperate();
     use_up_dedicated_threads();
     for (int i = 0; i < ATTEMPTS && !has_shared && !story_notes.failures; i++)
-        has_shared = times_out_beside_a_neighbour(times_out_pinned);
+        has_shared = times_out_beside_a_neighbour(times_out_on_its_thread);
     EXPECT(has_shared);
 }
 

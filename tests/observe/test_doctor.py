@@ -134,10 +134,11 @@ class Doctor(unittest.TestCase):
         self.assertRegex(finding['text'], r'<[\d.]+> (is|and \d more are) ready, but must continue on the thread of <')
 
     def test_it_answers_while_all_schedulers_are_stuck(self):
-        with start('hoarder ticker stuck=300') as node:
-            support.soon(lambda: 258 in [each['count'] for each in node.query('doctor', duration_ms=500)['findings']])
-            reply = self.expect(node, at('blocked', 'stuck', 'blocked'), at('mailbox', 'hoarder', 'healthy'), ('limit', '256 spare threads'))
-            self.assertRegex(reply['findings'][0]['text'], r'blocked in read\(2\).* 257 more ')
+        with start('hoarder ticker stuck=300', ES_DEDICATED_THREADS='1') as node:
+            support.soon(lambda: 259 in [each['count'] for each in node.query('doctor', duration_ms=500)['findings']])
+            reply = self.expect(node, at('blocked', 'stuck', 'blocked'), at('mailbox', 'hoarder', 'healthy'), ('limit', '256 spare threads'),
+                                at('limit', 'stuck', 'blocked'))
+            self.assertRegex(reply['findings'][0]['text'], r'blocked in read\(2\).* 258 more ')
             self.assertRaises(support.QueryError, node.query, 'call', process='counter', term='get', timeout_ms=100)
 
     def test_a_node_without_free_descriptors_is_read_correctly(self):

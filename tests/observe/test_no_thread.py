@@ -41,7 +41,7 @@ class NoThread(unittest.TestCase):
         self.assertEqual(connection.query('overview')['os_pid'], self.node.pid)
 
     def test_the_limit_of_spare_threads_is_logged_once(self):
-        self.start('block', ES_SPARE_THREADS='3')
+        self.start('block', ES_SPARE_THREADS='3', ES_DEDICATED_THREADS='1')
         self.assertIn('all 3 spare threads', self.logs('ES_SPARE_THREADS'))
 
     def test_the_limit_of_the_os_is_logged_once_by_a_logger_without_a_thread(self):
@@ -84,25 +84,24 @@ class NoThread(unittest.TestCase):
         self.assertRegex(self.node.engset(ENGSET, 'inspect', example).stdout, r'own thread +pinned by es_pin')
 
     def test_the_limit_of_dedicated_threads_is_logged_once_and_is_a_finding(self):
-        self.start('pin', 'lock', ES_DEDICATED_THREADS='5')
-        soon(lambda: 'the limit of 5 dedicated threads is reached' in self.node.log())
-        soon(lambda: 'while it holds a lock' in self.node.log())
+        self.start('pin', ES_DEDICATED_THREADS='5')
+        soon(lambda: 'the limit of dedicated threads is reached at 5.' in self.node.log())
         status, findings = self.dedicated('findings')
         self.assertEqual(status, 1)
         self.assertIn('The node uses 5 of its 5 dedicated threads', findings[0])
-        self.assertEqual(len(re.findall('ES_DEDICATED_THREADS sets the limit', self.node.log())), 1)
+        self.assertEqual(len(re.findall('To raise the limit, change ES_DEDICATED_THREADS', self.node.log())), 1)
 
     @unittest.skipUnless(os.geteuid() == 0, 'it needs a user without other tasks')
     def test_the_default_limit_leaves_half_of_the_tasks_that_were_free(self):
         self.start(*['pin'] * 5, 'block', TASKS_MAX='100')
-        soon(lambda: 'under ulimit -u: raise that' in self.node.log())
+        soon(lambda: 'change pids.max or ulimit -u' in self.node.log())
         soon(lambda: 'nothing is broken' in self.node.log() or 'share its thread' in self.node.log())
-        self.assertLessEqual(int(re.search(r'the limit of (\d+) dedicated', self.node.log()).group(1)), 25)
+        self.assertLessEqual(int(re.search(r'is reached at (\d+)', self.node.log()).group(1)), 25)
         self.assertNotIn('refuses', self.node.log())
 
     def test_a_thread_that_the_os_refuses_counts_as_that_limit(self):
         self.start('limit', 'pin')
-        soon(lambda: 'because the OS refuses another thread' in self.node.log())
+        soon(lambda: 'To raise the limit, change RLIMIT_NPROC' in self.node.log())
         self.tell('end')
         self.assertEqual(self.node.wait(PATIENCE_S), 0)
 

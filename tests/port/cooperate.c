@@ -205,7 +205,7 @@ REAL_STORY(a_library_that_waits_under_its_own_mutex_finishes_all_its_calls, 1, "
  * for that thread. */
 static void block_the_thread_of_an_asker(int (*function)(int fd))
 {
-    es_pin();
+    KEEP_THREAD();
     asker_prepare(function);
     socket_limit(pair[0], SO_RCVTIMEO, 100);
     const es_pid pid = es_spawn(asks);
@@ -214,7 +214,6 @@ static void block_the_thread_of_an_asker(int (*function)(int fd))
     const struct esi_worker *worker = esi_worker_self();
     while (!has_returned && !atomic_load(&worker->pinned_count))
         usleep(1000);
-    es_unpin();
     wait_for_end(pid);
     EXPECT(answer == EAGAIN);
 }

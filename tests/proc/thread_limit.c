@@ -16,7 +16,7 @@ static struct esi_thread_limit limit_under(int resource, rlim_t value)
     assert_int_equal(setrlimit(resource, &(struct rlimit){value, before.rlim_max}), 0);
     esi_thread_limit_start();
     assert_int_equal(setrlimit(resource, &before), 0);
-    return esi_thread_limit_find(0);
+    return esi_thread_limit_find(-1);
 }
 
 TEST(test_stacks_and_arenas_take_an_eighth_of_the_address_space)

@@ -390,15 +390,14 @@ REAL_STORY(the_destructors_of_the_process_run_on_the_thread_that_owns_the_lock, 
 static _Atomic(long) bound_thread;
 static _Atomic(bool) may_leave;
 
-static void stays_pinned(void)
+static void stays_and_yields(void)
 {
-    es_pin();
+    KEEP_THREAD();
     bound_thread = thread_now();
     while (!may_leave) { /* it never waits, and must not keep the others from running */
         es_yield();
         EXPECT(thread_now() == bound_thread);
     }
-    es_unpin();
 }
 
 static int waits_inside(void *unused)
@@ -412,9 +411,7 @@ static int waits_inside(void *unused)
 
 static void stays_in_a_callback(void)
 {
-    pthread_mutex_t own;
-    lock_init(&own);
-    EXPECT(call_back_locked(&own, waits_inside, NULL) == 0);
+    EXPECT(call_back_with_state(waits_inside, NULL) == 1);
 }
 
 static void ends_on_the_bound_thread(void)
@@ -445,7 +442,7 @@ static void outlives_the_retirement(void (*function)(void))
 
 static void both_outlive_the_retirement(void)
 {
-    outlives_the_retirement(stays_pinned);
+    outlives_the_retirement(stays_and_yields);
     outlives_the_retirement(stays_in_a_callback);
 }
 
@@ -454,11 +451,13 @@ CASE(the_thread_serves_only_the_processes_that_are_bound_to_it_and_ends_after_th
     play_past_limit(both_outlive_the_retirement);
 }
 
+/* It comes to the thread before the lock is taken there. */
 static void occupies_the_thread(void)
 {
-    if (thread_now() != ending_thread)
-        return;
-    bound_thread = ending_thread;
+    KEEP_THREAD();
+    es_send(observer, inside);
+    EXPECT(got(go));
+    bound_thread = thread_now();
     while (!may_leave)
         usleep(1000);
 }
@@ -471,12 +470,13 @@ static void is_killed_behind_another_process(void)
     ending = waits_for_a_kill;
     bound_thread = 0;
     may_leave = false;
+    const es_pid neighbour = es_spawn(occupies_the_thread);
+    EXPECT(got(inside));
     const es_pid pid = es_spawn_monitor(&ref, owns_and_ends_in_a_library);
     EXPECT(got(inside));
-    while (!bound_thread) {
-        es_spawn(occupies_the_thread);
+    es_send(neighbour, go);
+    while (!bound_thread)
         es_sleep(1);
-    }
     es_send_exit(pid, es_am_kill);
     EXPECT(got_down(ref, pid, es_am_killed));
     may_leave = true;

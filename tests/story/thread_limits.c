@@ -8,9 +8,16 @@
 #include "quiet.h"
 #include "real_node.h"
 
-enum { SCHEDULERS = 2, SPARES_DEFAULT = 256, CALLS_DEFAULT = 32, CALLERS_MAX = 400, BEYOND = 3 };
+enum {
+    SCHEDULERS = 2,
+    DEDICATED = 1,
+    SPARES_DEFAULT = 256,
+    CALLS_DEFAULT = 32,
+    CALLERS_MAX = 400,
+    BEYOND = 3
+};
 
-static int gate; /* an eventfd: a wait for a semaphore would have a dedicated thread */
+static int gate; /* an eventfd: past the limit, a wait for a semaphore would need no thread */
 static _Atomic(int) inside, inside_max;
 static int expected; /* how many calls may be inside at once */
 static void (*caller)(void);
@@ -53,6 +60,7 @@ static void starts_more_than_may_block(void)
 static void assert_at_once(int count, void (*function)(void), es_options options)
 {
     options.schedulers = SCHEDULERS;
+    options.dedicated_thread_limit = DEDICATED;
     expected = count;
     caller = function;
     inside_max = 0;
@@ -74,16 +82,16 @@ FIXTURE(unset_variables, NULL)
 
 TEST(test_the_limit_of_spare_threads_can_be_lowered)
 {
-    assert_at_once(SCHEDULERS + 3, blocks_its_thread, (es_options){.spare_thread_limit = 3});
+    assert_at_once(SCHEDULERS + DEDICATED + 3, blocks_its_thread, (es_options){.spare_thread_limit = 3});
 }
 
 FIXTURE(NULL, NULL)
 
 TEST(test_the_limit_of_spare_threads_can_be_raised)
 {
-    const int limit = CALLERS_MAX - SCHEDULERS;
+    const int limit = CALLERS_MAX - SCHEDULERS - DEDICATED;
     assert_at_once(CALLERS_MAX, blocks_its_thread, (es_options){.spare_thread_limit = limit});
-    assert_at_once(SCHEDULERS + SPARES_DEFAULT, blocks_its_thread, (es_options){0});
+    assert_at_once(SCHEDULERS + DEDICATED + SPARES_DEFAULT, blocks_its_thread, (es_options){0});
 }
 
 TEST(test_the_limit_of_es_blocking_can_be_lowered_and_raised)
@@ -97,9 +105,9 @@ TEST(test_a_variable_sets_a_limit_unless_the_option_does)
 {
     setenv("ES_SPARE_THREADS", "5", 1);
     setenv("ES_BLOCKING_THREADS", "6", 1);
-    assert_at_once(SCHEDULERS + 5, blocks_its_thread, (es_options){0});
+    assert_at_once(SCHEDULERS + DEDICATED + 5, blocks_its_thread, (es_options){0});
     assert_at_once(6, calls_es_blocking, (es_options){0});
-    assert_at_once(SCHEDULERS + 2, blocks_its_thread, (es_options){.spare_thread_limit = 2});
+    assert_at_once(SCHEDULERS + DEDICATED + 2, blocks_its_thread, (es_options){.spare_thread_limit = 2});
     assert_at_once(2, calls_es_blocking, (es_options){.blocking_thread_limit = 2});
 }
 

@@ -2,6 +2,7 @@
 #ifndef TESTS_SUPPORT_REAL_NODE_H
 #define TESTS_SUPPORT_REAL_NODE_H
 
+#include <errno.h>
 #include "story.h"
 
 static inline void play_with(void (*body)(void), const es_options *options)
@@ -23,6 +24,17 @@ static inline es_node_info node_info(void)
 }
 
 /* ---- past the limit of dedicated threads, where processes share threads ---- */
+
+/* The process stays on its thread until the end of the block, but may share it: it keeps the address of errno. The
+ * cleanup prevents a tail call. It has its own variable, since ASan may move one whose address is taken off the stack. */
+#define KEEP_THREAD()                                                      \
+    int *volatile kept_errno __attribute__((unused)) = __errno_location(); \
+    const char kept_frame __attribute__((cleanup(frame_keep), unused)) = 0
+
+static inline void frame_keep(const char *unused __attribute__((unused)))
+{
+    __asm__ volatile("");
+}
 
 static inline void keeps_a_thread(void)
 {

@@ -15,6 +15,7 @@
 #include "real_node.h"
 #include "needs.h"
 #include "platform/sanitize.h"
+#include "proc/affinity/affinity.h"
 #include "proc/fault/report.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -331,9 +332,16 @@ static void hangs_in_their_thread(void)
     sem_post(&ready);
 }
 
+/* A pinned process would share no thread, so these take another reason that lasts. */
+static void thread_keep(void)
+{
+    esi_affinity_acquire(esi_enter(), ESI_AFFINITY_EXITING);
+    esi_leave();
+}
+
 static void pins_and_waits(void)
 {
-    es_pin();
+    thread_keep();
     orphans_thread = esi_thread_id();
     sem_post(&ready);
     waits();
@@ -347,12 +355,11 @@ static void unpins(void *unused)
     sem_post(&ready);
     while (!atomic_load(&may_unpin))
         es_sleep(1);
-    es_unpin();
 }
 
 static void pins_and_ends(void)
 {
-    es_pin();
+    thread_keep();
     enders_thread = esi_thread_id();
     EXPECT(es_own(NULL, unpins) == ES_OK);
 }

@@ -67,7 +67,8 @@ static void group_report(struct esi_finding *finding, const struct group *group,
     esi_finding_print(finding, ". The node uses %d of its %d dedicated threads.", total,
                       esi_node_dedicated_thread_limit());
     if (is_near_limit)
-        esi_finding_print(finding, " Past that limit (ES_DEDICATED_THREADS) such processes share threads.");
+        esi_finding_print(finding,
+                          " Past that limit (ES_DEDICATED_THREADS) such processes wait, or share threads.");
     esi_finding_end(finding, (size_t)group->count, group->cause->advice, "inspect", culprit->number);
 }
 

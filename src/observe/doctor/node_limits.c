@@ -109,8 +109,8 @@ void esi_doctor_report_limits(struct esi_finding *finding)
     limit_check(finding, "spare threads",
                 node.threads - node.spare_threads - node.dedicated_threads - node.schedulers,
                 esi_node_spare_thread_limit(),
-                "Each process that blocks or spins takes one. Without them it stops a scheduler. See "
-                "ES_SPARE_THREADS.",
+                "Each process that spins takes one, and so does one that blocks when dedicated threads are "
+                "scarce. Without them it stops a scheduler. See ES_SPARE_THREADS and ES_DEDICATED_THREADS.",
                 "top");
     threads_check(finding, &node);
     const struct esi_quota_source groups = esi_quota_system();

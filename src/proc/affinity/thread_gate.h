@@ -17,9 +17,6 @@
 
 enum esi_gate { ESI_GATE_OPEN, ESI_GATE_WAIT, ESI_GATE_REJECT };
 
-/* Forgets the state of an earlier node. */
-void esi_thread_gate_start(void);
-
 /* False: the gate is open for all routes. This is fast. Any thread. */
 bool esi_thread_gate_may_be_closed(void);
 
@@ -29,8 +26,5 @@ enum esi_gate esi_thread_gate_check(const void *route, uint64_t *holder);
 
 /* Are so few threads left that no route may try again? Any thread. */
 bool esi_thread_gate_is_exhausted(void);
-
-/* Reads the limits of the OS, if the gate needs them. Call from: the watchdog. */
-void esi_thread_gate_tick(uint64_t now_ns);
 
 #endif

@@ -47,7 +47,7 @@ static size_t site_count;
 
 /* Returns where glibc stores the thread that holds the lock, or NULL. A robust mutex has other values there,
  * too, but only its holder can unlock it. */
-static const int *lock_owner_word(const void *address, enum esi_lock_kind kind)
+const int *esi_lock_owner_word(const void *address, enum esi_lock_kind kind)
 {
     if (kind == ESI_LOCK_MUTEX || kind == ESI_LOCK_OTHER_MUTEX)
         return &((const pthread_mutex_t *)address)->__data.__owner;
@@ -60,7 +60,7 @@ static const int *lock_owner_word(const void *address, enum esi_lock_kind kind)
  * word, which cannot fault: this operation wakes no waiter and moves none. */
 static bool lock_may_be_held_by(const void *address, enum esi_lock_kind kind, pid_t tid)
 {
-    const int *owner = lock_owner_word(address, kind);
+    const int *owner = esi_lock_owner_word(address, kind);
     return !owner || syscall(SYS_futex, owner, FUTEX_CMP_REQUEUE_PRIVATE, 0, NULL, owner, tid) == 0;
 }
 
@@ -288,6 +288,7 @@ void esi_left_locks_collect(struct esi_process *self)
         if (lock_retires_thread(lock.kind))
             esi_retire_with(w, self);
     }
+    held->is_incomplete |= atomic_load_explicit(&w->is_retiring, memory_order_relaxed);
 }
 
 void esi_left_locks_continue(struct esi_process *self)

@@ -56,6 +56,9 @@ static inline void esi_left_locks_after_destructors(struct esi_process *self)
  * become dead. */
 void esi_left_locks_continue(struct esi_process *self);
 
+/* Returns the word in which a lock shows the thread that holds it. NULL: this kind has none. */
+const int *esi_lock_owner_word(const void *address, enum esi_lock_kind kind);
+
 enum esi_lock_state {
     ESI_LOCK_ALIVE,
     ESI_LOCK_DYING, /* it shows the thread on which it was left, but that has not exited yet */

@@ -2,6 +2,7 @@
  * dead one. */
 #include "proc/libc/contended_locks.h"
 
+#include <engset/process.h>
 #include <errno.h>
 #include <gnu/lib-names.h>
 #include <sys/param.h>
@@ -119,6 +120,63 @@ static ESI_CHECK_CODE int mutex_wait(pthread_mutex_t *mutex)
 static ESI_CHECK_CODE int rwlock_wait(pthread_rwlock_t *rwlock, bool writes)
 {
     return lock_wait(rwlock, ESI_LOCK_WRITE, writes ? timed_write : timed_read);
+}
+
+uint64_t esi_time_left_ns(clockid_t clock, const struct timespec *end, uint64_t max_ns)
+{
+    struct timespec now;
+    if (!end)
+        return max_ns;
+    if (clock == ESI_CLOCK_UNKNOWN) /* the real time is decades ahead of the monotonic one */
+        clock = end->tv_sec > time(NULL) / 2 ? CLOCK_REALTIME : CLOCK_MONOTONIC;
+    if ((clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC) || (uint64_t)end->tv_nsec >= ESI_NS_PER_S)
+        return 0;
+    clock_gettime(clock, &now);
+    if (end->tv_sec < now.tv_sec)
+        return 0;
+    const int64_t left_s = MIN(end->tv_sec - now.tv_sec, INT32_MAX);
+    const int64_t left_ns = left_s * (int64_t)ESI_NS_PER_S + end->tv_nsec - now.tv_nsec;
+    return left_ns > 0 ? MIN((uint64_t)left_ns, max_ns) : 0;
+}
+
+/* ---- neighbours ---- */
+
+/* A lock that shows its thread belongs to a neighbour also if the table lacks it, unless the table lacks one of the
+ * caller's own locks too. Only this thread writes its own number into a lock. */
+static ESI_CHECK_CODE bool neighbour_holds(const struct esi_worker *w, struct esi_lock_request request)
+{
+    const volatile int *owner = esi_lock_owner_word(request.address, request.kind);
+    const bool shows_thread = owner && *owner == w->tid;
+    if (request.reads && !shows_thread)
+        return false;
+    const struct esi_held_locks *held = &w->fault->held;
+    uint32_t own_count = 0;
+    bool is_own = false;
+    for (const struct esi_held_lock *lock = held->entries; lock < held->entries + held->count; lock++) {
+        if (lock->holder == w->current->id) {
+            own_count++;
+            is_own |= lock->address == request.address;
+        } else if (lock->address == request.address) { /* the entry may be stale */
+            return shows_thread || !esi_lock_owner_word(lock->address, lock->kind);
+        }
+    }
+    return held->is_incomplete && shows_thread && !is_own && own_count == w->use.lock_count;
+}
+
+/* It polls, so that an unlock pays nothing for this rare case. */
+bool esi_lock_await_neighbours(struct esi_lock_request request)
+{
+    enum { PAUSE_MAX_MS = 16 };
+    int64_t pause_ms = 1;
+    while (!esi_fork_is_copy() && neighbour_holds(esi_worker_self(), request)) {
+        if (!request.may_wait || esi_time_left_ns(request.clock, request.end, 1) == 0)
+            return false;
+        waiter_crash_if_dead(request.address, request.kind);
+        esi_worker_note_errno_use(esi_worker_self());
+        es_sleep(pause_ms);
+        pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS);
+    }
+    return true;
 }
 
 /* A stranded process of an earlier node may be reading the pointers, so they are written once. */

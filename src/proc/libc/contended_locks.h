@@ -38,6 +38,25 @@ struct esi_lock_tries {
 };
 extern struct esi_lock_tries esi_lock_tries __attribute__((visibility("hidden")));
 
+/* Returns the time until the deadline `end` of such a wait, and at most `max_ns`. `end` may be NULL. 0: it has come or
+ * is not valid. Only glibc knows the clock of a condition variable. */
+enum { ESI_CLOCK_UNKNOWN = -1 };
+uint64_t esi_time_left_ns(clockid_t clock, const struct timespec *end, uint64_t max_ns);
+
+/* To libc, the processes of one thread are one owner: a recursive lock would admit them all, and any other would block
+ * the thread forever. So a process first waits, as a process, until no *neighbour* holds the lock. */
+struct esi_lock_request {
+    const void *address;
+    enum esi_lock_kind kind; /* ESI_LOCK_WRITE also for a read lock */
+    bool reads, may_wait;
+    clockid_t clock;
+    const struct timespec *end; /* NULL: it has no deadline */
+};
+
+/* False: a neighbour still holds it. The process may return on another thread, or crash as above. Call from: a process,
+ * outside the runtime. */
+bool esi_lock_await_neighbours(struct esi_lock_request request);
+
 /* Finds the functions. Call it while no process runs. */
 void esi_contended_locks_start(void);
 

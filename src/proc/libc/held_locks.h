@@ -37,6 +37,7 @@ struct esi_held_lock {
 struct esi_held_locks {
     size_t count;
     struct esi_held_lock entries[ESI_HELD_LOCKS_MAX];
+    bool is_incomplete;       /* the table has been full, or a process has left a lock on this thread */
     const void *awaited;      /* the lock that the thread last began to wait for: fault/stuck.h */
     struct timespec wait_end; /* other threads write its seconds: contended_locks.h */
 };

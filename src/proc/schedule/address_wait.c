@@ -3,6 +3,7 @@
  * I1  A waiter is listed until it is woken, so it takes at most one wake-up. */
 #include "proc/schedule/address_wait.h"
 
+#include <sys/param.h>
 #include "base/assert.h"
 #include "platform/clock.h"
 #include "proc/libc/check.h"
@@ -124,18 +125,40 @@ struct esi_address_wait *esi_address_wait_begin(const void *address)
     return wait;
 }
 
-bool esi_address_wait_sleep(struct esi_address_wait *wait, uint64_t until_ns)
+/* In the runtime. */
+static bool wait_sleep(struct esi_process *self, struct esi_address_wait *wait, uint64_t until_ns)
 {
-    esi_worker_note_errno_use(esi_worker_now());
-    struct esi_process *self = esi_enter();
     esi_libc_wait_set(self, ESI_LIBC_WAIT_EXITS);
     while (!wait->is_woken && esi_clock_now_ns() < until_ns)
         esi_wait(self, until_ns);
     esi_libc_wait_set(self, ESI_LIBC_WAIT_NONE);
     esi_disown(self, wait, wait_destroy);
-    const bool is_woken = wait_free(wait);
+    return wait_free(wait);
+}
+
+bool esi_address_wait_sleep(struct esi_address_wait *wait, uint64_t until_ns)
+{
+    esi_worker_note_errno_use(esi_worker_now());
+    const bool is_woken = wait_sleep(esi_enter(), wait, until_ns);
     esi_leave();
     return is_woken;
+}
+
+/* What has let one waiter pass may suffice for the next, so that one is woken. */
+bool esi_address_wait_until(const void *address, bool (*is_ready)(void *), void *argument)
+{
+    struct esi_process *self = esi_worker_now()->current;
+    uint64_t pause_ns = 0;
+    while (!is_ready(argument)) {
+        struct esi_address_wait *wait = wait_new(self, address);
+        if (!wait)
+            return false;
+        pause_ns = MIN(4 * pause_ns + ESI_NS_PER_MS, ESI_NS_PER_S);
+        wait_sleep(self, wait, esi_clock_now_ns() + pause_ns);
+    }
+    if (pause_ns)
+        bucket_wake(bucket_of(address), address, false);
+    return true;
 }
 
 void esi_address_wait_cancel(struct esi_address_wait *wait)

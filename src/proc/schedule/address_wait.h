@@ -17,6 +17,10 @@ bool esi_address_wait_sleep(struct esi_address_wait *wait, uint64_t until_ns);
 /* Frees `wait` without sleeping. Its wake-up, if there was one, goes to the next waiter. */
 void esi_address_wait_cancel(struct esi_address_wait *wait);
 
+/* Waits until `is_ready(argument)`, which it asks after each wake-up, and at least once per second. False: no memory.
+ * The process itself, in the runtime. */
+bool esi_address_wait_until(const void *address, bool (*is_ready)(void *), void *argument);
+
 /* Wakes the process that has waited longest, or all. Any thread; a signal handler unless it `may_lock`. False: the
  * caller must wake the watchdog, which does the rest. */
 bool esi_address_wake(const void *address, bool wakes_all, bool may_lock);

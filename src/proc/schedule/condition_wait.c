@@ -14,6 +14,7 @@
 #include "proc/affinity/dedicated.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/check.h"
+#include "proc/libc/contended_locks.h"
 #include "proc/libc/locks.h"
 #include "proc/node/node.h"
 #include "proc/process/end_state.h"
@@ -28,9 +29,6 @@
 
 /* The year 2223 on the real-time clock, and later on the monotonic one. */
 #define NEVER_S INT64_C(8000000000)
-
-/* Only glibc knows the clock of a condition variable. */
-enum { CLOCK_UNKNOWN = -1 };
 
 /* ---- the choice ---- */
 
@@ -122,24 +120,6 @@ ESI_CHECK_INLINE bool wait_finish_dedicated(void)
     return is_cut;
 }
 
-/* Returns the time until `end`, at most `max_ns`. 0: it has come or is not valid, and libc gives the result. */
-static uint64_t time_left_ns(clockid_t clock, const struct timespec *end, uint64_t max_ns)
-{
-    struct timespec now;
-    if (!end)
-        return max_ns;
-    if (clock == CLOCK_UNKNOWN) /* the real time is decades ahead of the monotonic one */
-        clock = end->tv_sec > time(NULL) / 2 ? CLOCK_REALTIME : CLOCK_MONOTONIC;
-    if ((clock != CLOCK_REALTIME && clock != CLOCK_MONOTONIC) || (uint64_t)end->tv_nsec >= ESI_NS_PER_S)
-        return 0;
-    clock_gettime(clock, &now);
-    if (end->tv_sec < now.tv_sec)
-        return 0;
-    const int64_t left_s = MIN(end->tv_sec - now.tv_sec, INT32_MAX);
-    const int64_t left_ns = left_s * (int64_t)ESI_NS_PER_S + end->tv_nsec - now.tv_nsec;
-    return left_ns > 0 ? MIN((uint64_t)left_ns, max_ns) : 0;
-}
-
 /* ---- condition variables ---- */
 
 /* False: the caller has kept the mutex, and libc must wait, or report the timeout or the error. Once the mutex
@@ -147,7 +127,7 @@ static uint64_t time_left_ns(clockid_t clock, const struct timespec *end, uint64
 static bool condition_wait(void *condition, void *mutex, bool is_c11, clockid_t clock,
                            const struct timespec *end, int *result)
 {
-    const uint64_t left_ns = time_left_ns(clock, end, CONDITION_CHECK_NS);
+    const uint64_t left_ns = esi_time_left_ns(clock, end, CONDITION_CHECK_NS);
     struct esi_address_wait *wait = left_ns ? esi_address_wait_begin(condition) : NULL;
     if (!wait)
         return false;
@@ -158,7 +138,7 @@ static bool condition_wait(void *condition, void *mutex, bool is_c11, clockid_t 
     }
     const bool is_woken = esi_address_wait_sleep(wait, esi_clock_now_ns() + left_ns);
     *result = is_c11 ? mtx_lock(mutex) : pthread_mutex_lock(mutex);
-    if (*result == 0 && !is_woken && time_left_ns(clock, end, 1) == 0)
+    if (*result == 0 && !is_woken && esi_time_left_ns(clock, end, 1) == 0)
         *result = is_c11 ? thrd_timedout : ETIMEDOUT;
     return true;
 }
@@ -177,7 +157,7 @@ static bool semaphore_take(sem_t *semaphore)
 static bool semaphore_wait(sem_t *semaphore, clockid_t clock, const struct timespec *end)
 {
     for (uint64_t pause_ns = ESI_NS_PER_MS;; pause_ns = MIN(2 * pause_ns, SEMAPHORE_CHECK_NS)) {
-        const uint64_t left_ns = time_left_ns(clock, end, pause_ns);
+        const uint64_t left_ns = esi_time_left_ns(clock, end, pause_ns);
         struct esi_address_wait *wait = left_ns ? esi_address_wait_begin(semaphore) : NULL;
         if (!wait)
             return semaphore_take(semaphore);
@@ -207,9 +187,9 @@ typedef int call(void *a, void *b, void *c, void *d);
  * `own_end` or at a signal, the result of that call in those cases, and the emulation. */
 #define WAITS(X) \
     X(pthread_cond_wait, 1, NULL, pthread_cond_timedwait(a, b, own_end), ETIMEDOUT, \
-      condition_wait(a, b, false, CLOCK_UNKNOWN, end, &result)) \
+      condition_wait(a, b, false, ESI_CLOCK_UNKNOWN, end, &result)) \
     X(pthread_cond_timedwait, 1, c, pthread_cond_timedwait(a, b, own_end), ETIMEDOUT, \
-      condition_wait(a, b, false, CLOCK_UNKNOWN, end, &result)) \
+      condition_wait(a, b, false, ESI_CLOCK_UNKNOWN, end, &result)) \
     X(pthread_cond_clockwait, 1, d, pthread_cond_clockwait(a, b, CLOCK(c), own_end), ETIMEDOUT, \
       condition_wait(a, b, false, CLOCK(c), end, &result)) \
     X(cnd_wait, 1, NULL, cnd_timedwait(a, b, own_end), thrd_timedout, \

@@ -37,7 +37,6 @@ enum esi_pass {
 
 struct esi_successor {
     struct esi_process *first; /* it runs this process first; may be NULL */
-    bool must_be_free;         /* no shared spare will do */
     bool may_be_new;           /* only for the watchdog */
 };
 

@@ -39,8 +39,7 @@ void esi_no_thread_report(enum esi_no_thread cause)
     if (cause == ESI_NO_THREAD_SPARE_LIMIT)
         esi_log(ESI_LOG_ERROR,
                 "no thread is left, so a scheduler is stalled: processes that block or compute occupy all %d "
-                "spare "
-                "threads. " CURES "ES_SPARE_THREADS",
+                "spare threads. " CURES "ES_DEDICATED_THREADS for those that block, or ES_SPARE_THREADS",
                 esi_node_options.spare_thread_limit);
     else
         esi_log(ESI_LOG_ERROR,

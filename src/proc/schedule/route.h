@@ -28,6 +28,9 @@ bool esi_route_leave_scheduler(struct esi_worker *worker);
  * that over. In the runtime. */
 bool esi_route_before_blocking(struct esi_worker *worker);
 
+/* Would `self` be free to change its thread if it waited now? The process itself, in the runtime. */
+bool esi_route_may_migrate(struct esi_process *self);
+
 /* Moves `self`, which is about to block, off a thread that it shares with residents. Those could not run meanwhile,
  * and one of them may be what it waits for. Below the limit of dedicated threads there is nothing to do. False: it
  * cannot migrate, or no thread is left. The process itself, in the runtime. */

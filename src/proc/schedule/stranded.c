@@ -26,8 +26,7 @@ void esi_stranded_unlock(void)
 
 void esi_stranded_begin(struct esi_worker *w)
 {
-    esi_assert(!w->is_stranded);
-    w->is_stranded = true;
+    esi_assert(!esi_worker_is_stranded(w));
     w->stranded_ns = esi_clock_now_ns();
     w->has_stranded_handler = esi_handler_route(esi_worker_current_id(w)) != NULL;
     handler_count += w->has_stranded_handler;
@@ -58,19 +57,11 @@ void esi_stranded_allow_interrupt(struct esi_worker *w)
     atomic_store_explicit(&w->may_leave_stranded, w->continues_stranded, memory_order_release);
 }
 
-bool esi_worker_is_stranded(struct esi_worker *w)
-{
-    pthread_spin_lock(&w->pinned_lock);
-    const bool is_stranded = w->is_stranded;
-    pthread_spin_unlock(&w->pinned_lock);
-    return is_stranded;
-}
-
 bool esi_stranded_abandon(struct esi_worker *w)
 {
     pthread_mutex_lock(&lock);
     pthread_spin_lock(&w->pinned_lock);
-    const bool is_stranded = w->is_stranded;
+    const bool is_stranded = esi_worker_is_stranded(w);
     w->is_abandoned = is_stranded;
     pthread_spin_unlock(&w->pinned_lock);
     pthread_mutex_unlock(&lock);
@@ -86,9 +77,8 @@ static bool stranded_rejoin_node(struct esi_worker *w)
     /* acquire: a thread that sees a later node up sees that its own one has abandoned it. */
     const bool is_up = atomic_load_explicit(&esi_node.state, memory_order_acquire) == ESI_NODE_UP;
     pthread_spin_lock(&w->pinned_lock);
-    esi_assert(w->is_stranded);
+    esi_assert(esi_worker_is_stranded(w));
     const bool rejoins = is_up && !w->is_abandoned;
-    w->is_stranded = !rejoins;
     if (rejoins) {
         handler_count -= w->has_stranded_handler;
         w->stranded_ns = 0;

@@ -24,18 +24,9 @@ void esi_stranded_set_stuck_handlers(int count);
 /* Returns the number of the other stranded HTTP handlers. Any thread, as the next. */
 int esi_stranded_waiting_handlers(void);
 
-bool esi_worker_is_stranded(struct esi_worker *worker);
-
-/* The same under `pinned_lock`. */
-static inline bool esi_worker_is_stranded_locked(const struct esi_worker *worker)
+static inline bool esi_worker_is_stranded(const struct esi_worker *worker)
 {
-    return worker->is_stranded;
-}
-
-/* Was `worker` stranded when its node stopped? Under esi_stranded_lock(). */
-static inline bool esi_stranded_is_abandoned(const struct esi_worker *worker)
-{
-    return worker->is_abandoned;
+    return worker->stranded_ns != 0;
 }
 
 /* Does `worker` run the code of a stranded process, other than a destructor? An unlock does not end that code. */

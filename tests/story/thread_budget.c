@@ -1,9 +1,10 @@
-/* overflow_threads.c - threads that sleep in the kernel exceed the spares, and one route does not take the last ones. */
+/* thread_budget.c - threads that sleep in the kernel share one limit, and no route or ES_BLOCKING takes the last ones. */
 #include <sys/param.h>
 #include <sys/resource.h>
 #include "../boundary/boundary.h"
 #include "bounds.h"
 #include "expect.h"
+#include "platform/thread.h"
 #include "proc/affinity/thread_gate.h"
 #include "proc/affinity/thread_limit.h"
 #include "proc/node/status.h"
@@ -13,7 +14,7 @@
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker_slots.h"
 
-enum { SPARES = 256, HANGS_AFTER_MS = 4000, PROCESSES_MAX = 600 };
+enum { SPARES = 256, PROCESSES_MAX = 600 };
 
 static const char first_route, second_route;
 static _Atomic(int) begun_count, is_released;
@@ -33,11 +34,9 @@ static void handler_blocks(const char *route)
 }
 
 /* It loses its scheduler as one that computes. */
-static void handler_blocks_later(const char *route)
+static void blocks_later(const char *)
 {
-    const int64_t handovers = node_info().handovers;
-    esi_handler_begin(es_self().id, route, NULL);
-    while (node_info().handovers == handovers)
+    while (esi_worker_self()->holds)
         continue;
     blocks();
 }
@@ -71,85 +70,234 @@ static void release_all(void)
     begun_count = is_released = pid_count = 0;
 }
 
-/* ---- overflow ---- */
+/* ---- threads that sleep ---- */
 
-NODE_STORY(handlers_overflow_from_half_of_the_spares, .schedulers = 1)
+NODE_STORY(more_processes_than_spares_block_without_a_stall, .schedulers = 1)
 {
     for (int round = 0; round < 2; round++) {
-        start_handlers(&first_route, SPARES / 2 - 1);
-        EXPECT_INT(node_info().dedicated_threads, 0);
-        start_handlers(&first_route, SPARES);
-        REPEAT_UNTIL(node_info().dedicated_threads >= SPARES - 1, es_sleep(1));
+        start_others(SPARES + 50);
+        EXPECT_COMPARE(node_info().dedicated_threads, >=, 50);
         EXPECT_INT(esi_no_thread_now(), ESI_NO_THREAD_NONE);
         release_all();
     }
 }
 
-NODE_STORY(so_does_one_that_computes_first_but_no_other_process, .schedulers = 1)
+NODE_STORY(so_do_those_that_compute_first, .schedulers = 1, .spare_thread_limit = 4)
 {
-    start_others(SPARES / 2 + 10);
-    start(handler_blocks_later, &first_route, 1);
-    REPEAT_UNTIL(node_info().dedicated_threads > 0, es_sleep(10));
-    EXPECT_INT(node_info().dedicated_threads, 1);
+    start(blocks_later, &first_route, 12);
+    EXPECT_COMPARE(node_info().dedicated_threads, >=, 12 - 4);
     release_all();
+}
+
+/* The processes that the caller wakes stand in the run queue, and its timer expires while the first ones block. */
+static void blocks_after_go(void)
+{
+    waits_for_go();
+    blocks();
+}
+
+NODE_STORY(a_timer_does_not_wait_for_a_whole_queue_of_processes_that_block, .schedulers = 1)
+{
+    enum { QUEUED = 400, TICKS = 3 };
+    while (pid_count < QUEUED)
+        pids[pid_count++] = start_waiting(blocks_after_go);
+    for (int i = 0; i < QUEUED; i++)
+        es_send(pids[i], go);
+    for (int i = 0; i < TICKS; i++)
+        es_sleep(1);
+    EXPECT_COMPARE(begun_count, <, QUEUED);
+    release_all();
+}
+
+static _Atomic(int) pinned_count;
+
+/* A compiler would keep the address across the wait. */
+static __attribute__((noinline)) volatile uint64_t *thread_cell(void)
+{
+    static __thread volatile uint64_t cell;
+    __asm__ volatile("" ::: "memory");
+    return &cell;
 }
 
 static void pins(void)
 {
     es_pin();
-    waits();
+    *thread_cell() = es_self().id;
+    pinned_count++;
+    waits_for_go();
+    EXPECT_INT(*thread_cell(), es_self().id);
 }
 
-NODE_STORY(a_quarter_of_the_dedicated_threads_stays, .schedulers = 1, .dedicated_thread_limit = 40)
+NODE_STORY(the_last_quarter_stays_for_pins_while_there_are_spares, .schedulers = 1,
+           .dedicated_thread_limit = 40)
 {
-    start_handlers(&first_route, SPARES / 2 + 40);
+    start_others(SPARES / 2 + 40);
     REPEAT_UNTIL(node_info().dedicated_threads == 30, es_sleep(1));
     es_pid pinned[10];
+    pinned_count = 0;
     for (size_t i = 0; i < COUNT_OF(pinned); i++)
-        pinned[i] = start_waiting(pins);
-    REPEAT_UNTIL(node_info().dedicated_threads == 40, es_sleep(1));
+        pinned[i] = es_spawn(pins);
+    REPEAT_UNTIL(pinned_count == COUNT_OF(pinned), es_sleep(1));
     for (size_t i = 0; i < COUNT_OF(pinned); i++)
         expect_killed(pinned[i]);
     release_all();
 }
 
-NODE_STORY(other_processes_overflow_when_all_spares_have_hung_for_seconds, .schedulers = 1)
+/* ---- the OS has no thread ---- */
+
+static _Atomic(bool) is_refusing;
+
+__typeof__(esi_thread_open_distinct) real_open __asm__("__real_esi_thread_open_distinct");
+__typeof__(esi_thread_open_distinct) thread_open __asm__("__wrap_esi_thread_open_distinct");
+
+es_err thread_open(void (*function)(void *), void *argument, const char *name, const sigset_t *unblocked,
+                   struct esi_thread *out)
 {
-    start_others(SPARES - 1);
-    const int64_t earliest_ns = es_deadline_in_ms(HANGS_AFTER_MS - 100);
-    start_others(1 + 50);
-    EXPECT_COMPARE(es_now_ns(), >=, earliest_ns);
-    EXPECT_COMPARE(node_info().dedicated_threads, >=, 49);
+    return is_refusing ? ES_EOS : real_open(function, argument, name, unblocked, out);
+}
+
+NODE_STORY(a_pinned_process_exits_with_system_limit_once_others_had_to_use_its_thread, .schedulers = 1)
+{
+    es_ref monitors[SPARES];
+    es_pid pinned[SPARES];
+    int count = 0;
+    pinned_count = 0;
+    is_refusing = true;
+    do {
+        pinned[count] = es_spawn_monitor(&monitors[count], pins);
+        count++;
+        REPEAT_UNTIL(pinned_count == count, es_sleep(1));
+    } while (*thread_cell() != pinned[count - 1].id);
+    is_refusing = false;
+    for (int i = 0; i < count; i++) {
+        es_send(pinned[i], go);
+        EXPECT(got_down(monitors[i], pinned[i], i < count - 1 ? es_am_normal : es_am_system_limit));
+    }
+}
+
+/* ---- the sites of ES_BLOCKING ---- */
+
+enum { LIMIT = 80, SITE_MAX = LIMIT * 3 / 4, CALLERS = 100 };
+
+static __attribute__((noinline)) void call_in_section(void (*function)(void))
+{
+    ES_BLOCKING {
+        function();
+    }
+}
+
+static void reads(void)
+{
+    call_in_section(blocks);
+}
+
+static void releases(void)
+{
+    event_post(&is_released);
+}
+
+static void writes(void)
+{
+    call_in_section(releases);
+}
+
+/* Returns how many of them have got a thread. */
+static int start_callers(es_pid (*spawn)(void))
+{
+    const int before = begun_count, first = pid_count;
+    while (pid_count < first + CALLERS)
+        pids[pid_count++] = spawn();
+    for (int waiting_count = 0; begun_count - before + waiting_count < CALLERS; es_sleep(1)) {
+        waiting_count = 0;
+        for (int i = first; i < pid_count; i++)
+            waiting_count += is_waiting(pids[i]);
+    }
+    return begun_count - before;
+}
+
+static es_pid spawn_reader(void)
+{
+    return es_spawn(reads);
+}
+
+#define SITE_STORY(name) \
+    NODE_STORY(name, .schedulers = 1, .spare_thread_limit = 16, .dedicated_thread_limit = LIMIT)
+
+SITE_STORY(calls_of_a_full_site_wait_without_a_thread_and_their_writer_passes_them)
+{
+    for (int round = 0; round < 2; round++) {
+        EXPECT_INT(start_callers(spawn_reader), SITE_MAX);
+        int waiter = 0;
+        while (!is_waiting(pids[waiter]))
+            waiter = (waiter + 1) % pid_count;
+        expect_killed(pids[waiter]);
+        EXPECT(ends_with(writes, es_am_normal));
+        REPEAT_UNTIL(begun_count == CALLERS - 1, es_sleep(1));
+        release_all();
+    }
+}
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static _Atomic(bool) is_writer;
+
+static void reads_or_writes_with_lock(void)
+{
+    if (!is_writer) {
+        call_in_section(blocks);
+        return;
+    }
+    pthread_mutex_lock(&mutex);
+    call_in_section(releases);
+    pthread_mutex_unlock(&mutex);
+}
+
+static es_pid spawn_either(void)
+{
+    return es_spawn(reads_or_writes_with_lock);
+}
+
+SITE_STORY(the_holder_of_a_lock_does_not_wait_for_its_site)
+{
+    if (ESI_TSAN) /* it defines the functions of pthreads in the program */
+        return;
+    EXPECT_INT(start_callers(spawn_either), SITE_MAX);
+    is_writer = true;
+    wait_for_end(spawn_either());
     release_all();
 }
 
-/* The node is stalled meanwhile, so a thread of the program watches it. */
-static void *watches_stall(void *out_begun_count)
+typedef struct {
+    int unused;
+} backend_state;
+
+static es_answer hung_cast(backend_state *, es_term)
 {
-    while (esi_no_thread_now() == ESI_NO_THREAD_NONE)
-        usleep(1000);
-    usleep((HANGS_AFTER_MS + 500) * 1000);
-    *(int *)out_begun_count = begun_count;
-    event_post(&is_released);
-    return NULL;
+    blocks();
+    return es_stop(es_am_normal);
 }
 
-static pthread_t watcher;
-static int stalled_count;
-
-/* With ASan, pthread_create() leaves the address of errno on the stack. While such a process waits, a thread that sleeps
- * in futex(2) may be waiting for it, and exceeds any limit. */
-static void starts_watcher(void)
+static es_answer healthy_cast(backend_state *, es_term)
 {
-    EXPECT_INT(pthread_create(&watcher, NULL, watches_stall, &stalled_count), 0);
+    releases();
+    return es_stop(es_am_normal);
 }
 
-NODE_STORY(nothing_exceeds_an_explicit_limit, .schedulers = 1, .spare_thread_limit = 8)
+ES_SERVER(hung_server, backend_state, .cast = hung_cast, .blocks = true);
+ES_SERVER(healthy_server, backend_state, .cast = healthy_cast, .blocks = true);
+
+static es_pid cast_to_new(const es_behaviour *server)
 {
-    wait_for_end(es_spawn(starts_watcher));
-    start_handlers(&first_route, 20);
-    EXPECT_INT(pthread_join(watcher, NULL), 0);
-    EXPECT_INT(stalled_count, 8 + 1);
+    const es_pid pid = es_start(server, 0);
+    es_cast(pid, go);
+    return pid;
+}
+
+SITE_STORY(each_kind_of_server_that_blocks_has_its_own_site)
+{
+    while (pid_count < SITE_MAX)
+        pids[pid_count++] = cast_to_new(&hung_server);
+    REPEAT_UNTIL(begun_count == SITE_MAX, es_sleep(1));
+    EXPECT_GONE(cast_to_new(&healthy_server));
     release_all();
 }
 
@@ -169,7 +317,7 @@ static enum esi_gate gate_of(const char *route)
 #define AWAIT_GATE(route, expected) REPEAT_UNTIL(gate_of(route) == (expected), es_sleep(1))
 
 NODE_STORY(a_route_waits_for_the_last_threads_and_is_rejected_when_its_handlers_are_late, .schedulers = 1,
-           .spare_thread_limit = 160)
+           .spare_thread_limit = 160, .dedicated_thread_limit = 1)
 {
     for (int round = 0; round < 2; round++) {
         start_handlers(&first_route, 139);
@@ -191,7 +339,7 @@ NODE_STORY(a_route_waits_for_the_last_threads_and_is_rejected_when_its_handlers_
     }
 }
 
-NODE_STORY(threads_that_have_overflowed_count_for_the_gate, .schedulers = 1, .dedicated_thread_limit = 64)
+NODE_STORY(dedicated_threads_that_sleep_count_for_the_gate, .schedulers = 1, .dedicated_thread_limit = 64)
 {
     enum { ALL = SPARES + 48 };
     start_handlers(&first_route, ALL * 7 / 8 - 1);
@@ -231,34 +379,11 @@ static void handler_blocks_in_section(const char *route)
     }
 }
 
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-
-static void handler_waits_for_lock(const char *route)
+NODE_STORY(handlers_in_es_blocking_leave_it_open, .schedulers = 1, .spare_thread_limit = 4,
+           .dedicated_thread_limit = 72)
 {
-    esi_handler_begin(es_self().id, route, NULL);
-    begun_count++;
-    pthread_mutex_lock(&mutex);
-    pthread_mutex_unlock(&mutex);
-}
-
-static void holds_and_blocks(const char *unused)
-{
-    (void)unused;
-    pthread_mutex_lock(&mutex);
-    blocks();
-    pthread_mutex_unlock(&mutex);
-}
-
-NODE_STORY(threads_that_the_limit_of_spares_does_not_bound_leave_it_open, .schedulers = 1,
-           .spare_thread_limit = 4)
-{
-    start(handler_blocks_in_section, &first_route, 50);
+    start(handler_blocks_in_section, &first_route, 54);
     EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
-    if (!ESI_TSAN) { /* it defines the functions of pthreads in the program */
-        start(holds_and_blocks, &first_route, 1);
-        start(handler_waits_for_lock, &first_route, 20);
-        EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
-    }
     release_all();
 }
 
