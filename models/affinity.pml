@@ -2,10 +2,12 @@
  * idle_workers.c).
  *
  * Two schedulers share three workers. Each process runs for a few time slices, and may keep its thread in each wait.
- * An atomic sequence stands for the node's lock. Proved: a resident runs only on its own thread; a thread with a
- * resident runs another process only after it was refused a dedicated thread; a process that keeps its dedicated thread
- * from wait to wait never shares it; the count stays within the limit; no thread exits with a resident; and every
- * process finishes.
+ * It keeps it for an address that it may share, for a lock, or for a pin. The OS may refuse a thread. An atomic sequence
+ * stands for the node's lock. Proved: a resident runs only on its own thread; a thread with a resident runs another process
+ * only after it was refused a dedicated thread, and with a lock or a pin only after the OS has refused one; a process that
+ * keeps its dedicated thread from wait to wait never shares it; a pinned process never continues after another one on its
+ * thread; a recursive lock has one holder; no pin is granted past the limit; no thread exits with a resident; and
+ * every process finishes.
  * BUG=1  the picker runs another worker's resident itself
  * BUG=2  a worker with a resident runs another process without trying to pass its scheduler on
  * BUG=3  a worker becomes idle with processes in its own queue
@@ -13,7 +15,12 @@
  * BUG=5  the picker releases the lock between finding a worker busy and queueing its resident
  * BUG=6  a thread stops being dedicated when its process resumes
  * BUG=7  a shared spare exits like any other spare
- * BUG=8  a worker that becomes a spare stays dedicated */
+ * BUG=8  a worker that becomes a spare stays dedicated
+ * BUG=9  the thread of a lock's holder is not exempt from the limit
+ * BUG=10 a process takes the lock that its neighbour holds
+ * BUG=11 es_pin() accepts a thread that has another resident
+ * BUG=12 a pinned process continues although its pin is broken
+ * BUG=13 es_pin() ignores the limit */
 #ifndef BUG
 #define BUG 0
 #endif
@@ -35,13 +42,19 @@ byte dedicated_count, finished_count;
 byte queued_on[PROCESSES], pinned_on[PROCESSES], home[PROCESSES], slices[PROCESSES];
 bool is_promised[PROCESSES]; /* it has had a dedicated thread, and has needed it in each wait since */
 
+/* One recursive lock, whose owner is a thread. Process 1 may pin itself. */
+byte lock_thread = NONE, lock_holder = NONE, pin_thread = NONE;
+bool has_refused, is_pin_broken, has_pin_seen_other;
+
+#define HAS_WAITING_HOLDER(x) (lock_holder != NONE && home[lock_holder] == x)
+#define IS_EXCLUSIVE(x)       ((pin_thread == x && !is_pin_broken) || (BUG != 9 && HAS_WAITING_HOLDER(x)))
 #define HAS_WORK(s, w) (queued_on[0] == s || queued_on[1] == s || pinned_on[0] == w || pinned_on[1] == w)
 #define ALL_FINISHED   (finished_count == PROCESSES)
 
 inline dedicated_begin(x)
 {
     if
-    :: !is_dedicated[x] && dedicated_count < LIMIT -> is_dedicated[x] = true; dedicated_count++
+    :: !is_dedicated[x] && (dedicated_count < LIMIT || IS_EXCLUSIVE(x)) -> is_dedicated[x] = true; dedicated_count++
     :: else
     fi;
     for (i : 0 .. PROCESSES - 1) {
@@ -88,11 +101,14 @@ inline scheduler_move(first)
     holds[me] = NONE
 }
 
-/* A spare, a shared one or a new thread. A dedicated worker always finds one. */
+/* A spare, a shared one or a new thread. */
+#define IS_FREE(x)    (idle[x] != busy && idle[x] != reserved)
+#define HAS_SUCCESSOR (IS_FREE(0) || IS_FREE(1) || IS_FREE(2))
+
 inline successor_find()
 {
-    to = (idle[0] != busy -> 0 : (idle[1] != busy -> 1 : 2));
-    assert(idle[to] != busy && idle[to] != reserved);
+    to = (IS_FREE(0) -> 0 : (IS_FREE(1) -> 1 : 2));
+    assert(IS_FREE(to));
     if :: idle[to] == retired -> idle[to] = spare :: else fi
 }
 
@@ -133,8 +149,14 @@ inline route()
         atomic { dedicated_begin(me); was_refused = !is_dedicated[me]; i = 0 };
         atomic {
             if
-            :: is_dedicated[me] -> successor_find(); scheduler_move(p); idle_enter(lent[to]); p = NONE; to = 0
-            :: else
+            :: is_dedicated[me] && HAS_SUCCESSOR -> successor_find(); scheduler_move(p); idle_enter(lent[to]); p = NONE; to = 0
+            :: is_dedicated[me] && (!HAS_SUCCESSOR || !has_refused) -> /* the OS refuses a successor */
+                has_refused = true;
+                dedicated_end(me);
+                was_refused = true;
+                is_promised[1 - p] = false;
+                is_pin_broken = is_pin_broken || pin_thread == me
+            :: else -> assert(!HAS_WAITING_HOLDER(me))
             fi
         }
 #else
@@ -157,10 +179,32 @@ inline run_slice()
         if :: residents[me] == 0 -> dedicated_end(me) :: else fi;
 #endif
     };
+    atomic {
+        if
+        :: p == 0 -> has_pin_seen_other = has_pin_seen_other || pin_thread == me
+        :: p == 1 && is_pin_broken && BUG != 12 -> slices[p] = SLICES - 1 /* it exits with system_limit */
+        :: else -> assert(!has_pin_seen_other)
+        fi;
+        if
+        :: lock_holder == p -> lock_holder = NONE; lock_thread = NONE
+        :: lock_holder == NONE -> lock_holder = p; lock_thread = me
+        :: BUG == 10 && lock_thread == me && lock_holder != p -> assert(false) /* libc would admit it */
+        :: lock_holder != p /* it does not want the lock, or waits for its neighbour */
+        fi;
+        if
+        :: p == 1 && pin_thread == NONE && (residents[me] == 0 || BUG == 11) &&
+           (is_dedicated[me] || dedicated_count < LIMIT || BUG == 13) ->
+            dedicated_count = dedicated_count + !is_dedicated[me];
+            assert(is_dedicated[me] || dedicated_count <= LIMIT);
+            is_dedicated[me] = true;
+            pin_thread = me
+        :: true /* it needs no pin, or waits for one */
+        fi
+    };
     /* ES_BLOCKING: the process continues without a scheduler. */
     atomic {
         if
-        :: p == 0 && slices[p] == 0 && dedicated_count == 0 ->
+        :: p == 0 && slices[p] == 0 && residents[me] == 0 && dedicated_count == 0 && HAS_SUCCESSOR ->
             dedicated_begin(me); successor_find(); scheduler_move(NONE); to = 0; i = 0
         :: true
         fi
@@ -168,11 +212,15 @@ inline run_slice()
     atomic {
         slices[p]++;
         if
-        :: slices[p] == SLICES -> finished_count++; is_promised[p] = false
+        :: slices[p] == SLICES ->
+            finished_count++;
+            is_promised[p] = false;
+            if :: lock_holder == p -> lock_holder = NONE; lock_thread = NONE :: else fi;
+            if :: p == 1 -> pin_thread = NONE :: else fi
         :: else ->
             if
             :: home[p] = me; residents[me]++
-            :: is_promised[p] = false
+            :: lock_holder != p && (p == 0 || pin_thread == NONE) -> is_promised[p] = false
             fi;
             if :: queued_on[p] = 0 :: queued_on[p] = 1 fi; /* where it is woken, or the thief */
             is_roused[queued_on[p]] = true

@@ -6,13 +6,16 @@
  *   the end of a turn, no lock:     the watchdog exchanges NOT for TURN, the worker TURN for NOT
  *
  * Proved: the scheduler has one user at a time; who uses it holds it; a worker waits as stranded only if it was stranded; nobody is
- * stranded for what another slice did.
+ * stranded for what another slice did. The watchdog makes a sleeping thread dedicated (affinity/dedicated.h) at the hand-over or later,
+ * and the worker or its stranding ends that. Proved: the count of dedicated threads is exact, and one that is back is not counted.
  * BUG=1  the worker waits for the lock, and looks at `lost` after it gave it back: an attempt under way then counts as decided
  * BUG=2  an attempt that fails sets `lost` to NOT instead of what it was
  * BUG=3  the watchdog does not look again at what it read before it caught the worker
  * BUG=4  the end of a turn overwrites any value of `lost`
  * BUG=5  the worker clears any value of `lost` as if it were TURN
- * BUG=6  the worker still counts as outside when it has given the lock back */
+ * BUG=6  the worker still counts as outside when it has given the lock back
+ * BUG=7  the watchdog dedicates a thread that it has found asleep, without catching it
+ * BUG=8  a stranded thread stays dedicated */
 #define NOT       0
 #define SCHEDULER 1
 #define STRANDED  2
@@ -29,6 +32,11 @@
 byte lost = NOT, holder = WORKER, lent = NOBODY, users = 0, slice = 0;
 bool in_runtime = true, awaits_decision = false, is_locked = false, is_stranded = false, is_over = false;
 
+byte dedicated_count = 0;
+bool is_dedicated = false;
+
+inline dedicate() { if :: !is_dedicated -> dedicated_count++; is_dedicated = true :: else fi }
+inline release() { if :: is_dedicated -> is_dedicated = false; dedicated_count-- :: else fi }
 inline lock() { atomic { !is_locked -> is_locked = true } }
 inline unlock() { is_locked = false }
 inline use() { users++; assert(users == 1); users-- }
@@ -67,16 +75,17 @@ proctype Worker()
         :: else
         fi;
         if
-        :: decided == STRANDED -> lock(); assert(is_stranded); unlock(); goto over
+        :: decided == STRANDED -> lock(); assert(is_stranded && dedicated_count == 0); unlock(); goto over
         :: else
         fi;
         if
         :: decided == SCHEDULER && holder != WORKER ->
             /* among the spares, until it is lent one */
+            release();
             atomic { lent == NOBODY && holder == NOBODY -> holder = WORKER }
         :: else
         fi;
-        assert(holder == WORKER);
+        assert(holder == WORKER && dedicated_count == 0);
         use()
     :: else -> break
     od;
@@ -113,7 +122,8 @@ proctype Watchdog()
                 :: !in_runtime || awaits_decision ->
                     assert(holder == WORKER || BUG == 0);
                     if
-                    :: holder == WORKER -> holder = SPARE
+                    :: holder == WORKER -> holder = SPARE /* it computes */
+                    :: holder == WORKER -> dedicate(); holder = SPARE
                     :: else -> lost = NOT
                     fi
                 :: else -> lost = before
@@ -121,6 +131,17 @@ proctype Watchdog()
             :: else
             fi;
             unlock()
+        :: holder != WORKER && !in_runtime ->                   /* it has fallen asleep without a scheduler */
+#if BUG == 7
+            dedicate()
+#else
+            lock();
+            before = lost;
+            lost = STRANDED;
+            if :: (!in_runtime || awaits_decision) && holder != WORKER -> dedicate() :: else fi;
+            lost = before;
+            unlock()
+#endif
         :: seen_slice > 0 -> lock();                            /* strand who ran slice `seen_slice` */
             seen_holds = (holder == WORKER);
             if
@@ -135,7 +156,12 @@ proctype Watchdog()
                     may = (slice == seen_slice && holder != WORKER);
 #endif
                     if
-                    :: may -> assert(slice == seen_slice); is_stranded = true; unlock(); break
+                    :: may ->
+                        assert(slice == seen_slice);
+#if BUG != 8
+                        release();
+#endif
+                        is_stranded = true; unlock(); break
                     :: else -> lost = (holder == WORKER -> NOT : SCHEDULER)
                     fi
                 :: else ->
