@@ -33,15 +33,6 @@ static void request_set_limit(es_http *request)
         es_http_configure(request, .request_ms = limit_ms);
 }
 
-static bool request_is_late(es_http *request)
-{
-#if ES_VERSION_NUMBER >= 800
-    return es_http_is_late(request);
-#else
-    return es_now_ns() >= es_http_deadline_ns(request);
-#endif
-}
-
 static void request_finish(es_http *request, bool has_worked)
 {
     es_http_respond(request, has_worked ? 204 : 502, NULL, "");
@@ -88,7 +79,7 @@ static bool work_run(bool (*call)(int port), int port, int sleep_ms)
 
 static bool request_work(es_http *request, bool (*call)(int port))
 {
-    if (query_number(request, "check") && request_is_late(request))
+    if (query_number(request, "check") && es_http_is_late(request))
         return false;
     return work_run(call, query_number(request, "port"), query_number(request, "ms"));
 }

@@ -33,29 +33,39 @@ def prepare():
 
 
 class Shop:
-    """A project in the new directory `parent`. `engset` is a releases.Engset. `edits` maps old to new text of the template's routes.c."""
+    """A project in the new directory `parent`. `engset` is a releases.Engset. `fields` maps ES_HTTP or ES_SQL to the fields to set there."""
 
-    def __init__(self, engset, parent, edits=None):
+    def __init__(self, engset, parent, fields=None):
         self.engset, self.directory = engset, parent / 'shop'
         parent.mkdir()
         env = os.environ | engset.env
         os_process.run(engset.command, 'new', 'shop', '--template', 'http', cwd=parent, env=env)
         code = (HERE / 'routes.c').read_text()
         rows = ''.join(f'{{"GET /{name}", {name}_get}}, ' for name in re.findall(r'void (\w+)_get\(', code))
-        self.edit('src/routes.c', 'ES_ROUTES(', 'ES_ROUTES(' + rows)
-        self.edit('src/routes.c', 'ES_HTTP(', code + 'ES_HTTP(')
-        self.edit('src/application.c', 'ES_SUPERVISOR(', 'extern const es_behaviour clerk_server;\nES_SUPERVISOR(')
-        self.edit('src/application.c', 'ES_CHILDREN(', 'ES_CHILDREN(' + CLERK)
-        self.edit('Makefile', 'LIBRARIES = ', 'LIBRARIES = libcurl ')
-        for old, new in (edits or {}).items():
-            self.edit('src/routes.c', old, new)
+        for macro, values in (fields or {}).items():
+            for name, value in values.items():
+                self.set_field(macro, name, value)
+        self.edit('src/routes.c', r'\bES_ROUTES\(', lambda found: found + rows)
+        self.edit('src/routes.c', r'^ES_HTTP\(', lambda found: code + found)
+        self.edit('src/application.c', r'^ES_SUPERVISOR\(', lambda found: 'extern const es_behaviour clerk_server;\n' + found)
+        self.edit('src/application.c', r'\bES_CHILDREN\(', lambda found: found + CLERK)
+        self.edit('Makefile', r'^LIBRARIES = ', lambda found: found + 'libcurl ')
         os_process.run('make', 'release', 'VERSION=1', cwd=self.directory, env=env | {'MAKEFLAGS': ''})
 
-    def edit(self, name, old, new):
-        file = self.directory / name
-        text = file.read_text()
-        assert text.count(old) == 1, f'{name} of the template does not have "{old}" exactly once'
-        file.write_text(text.replace(old, new))
+    def code(self, name):
+        """Returns a file of the project, without the comments of C."""
+        text = (self.directory / name).read_text()
+        return re.sub(r'("(?:\\.|[^"\\\n])*")|/\*.*?\*/', lambda found: found[1] or '', text, flags=re.S) if name.endswith('.c') else text
+
+    def edit(self, name, pattern, replace):
+        text, count = re.subn(pattern, lambda found: replace(found[0]), self.code(name), flags=re.M)
+        assert count == 1, f'{name} of the template has "{pattern}" {count} times'
+        (self.directory / name).write_text(text)
+
+    def set_field(self, macro, name, value):
+        def replace(call):
+            return re.sub(rf',\s*\.{name} = \w+', '', call).replace(',', f', .{name} = {value},', 1)
+        self.edit('src/routes.c', rf'^{macro}\([\s\S]*?\);$', replace)
 
     @contextlib.contextmanager
     def run(self, request_ms, has_postgres):

@@ -28,8 +28,8 @@ class Cells(unittest.TestCase):
     def serve(self, grace_ms=LONG_MS, has_postgres=False):
         """No default limit may free a resource within the patience of the test."""
         shop.prepare()
-        edits = {'.grace_ms = 30000': f'.grace_ms = {grace_ms}', 'ES_SQL(database,': f'ES_SQL(database, .transaction_idle_ms = {LONG_MS},'}
-        project = shop.Shop(ENGSET, pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), 'project'), edits)
+        fields = {'ES_HTTP': {'grace_ms': grace_ms}, 'ES_SQL': {'size': CONNECTIONS, 'transaction_idle_ms': LONG_MS}}
+        project = shop.Shop(ENGSET, pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), 'project'), fields)
         self.node = self.enterContext(project.run(LONG_MS, has_postgres))
         self.backend = self.enterContext(socket.create_server(('127.0.0.1', 0), backlog=socket.SOMAXCONN))
         self.backend.settimeout(PATIENCE_S)
@@ -52,7 +52,7 @@ class Cells(unittest.TestCase):
 
     def make_late(self, path, count):
         """The breaker rejects none of the first LATE_MAX."""
-        self.expect([self.send(path) for _ in range(count)], 503)
+        self.expect([self.send(path) for _ in range(count)], 504)
 
     def accept(self, count=1):
         return [self.enterContext(self.backend.accept()[0]) for _ in range(count)]
