@@ -25,15 +25,13 @@ static inline es_node_info node_info(void)
 
 /* ---- past the limit of dedicated threads, where processes share threads ---- */
 
-/* The process stays on its thread until the end of the block, but may share it: it keeps the address of errno. The
- * cleanup prevents a tail call. It has its own variable, since ASan may move one whose address is taken off the stack. */
-#define KEEP_THREAD()                                                      \
-    int *volatile kept_errno __attribute__((unused)) = __errno_location(); \
-    const char kept_frame __attribute__((cleanup(frame_keep), unused)) = 0
+/* The process stays on its thread until the end of the block, but may share it: it keeps the address of errno. */
+#define KEEP_THREAD() \
+    int *volatile kept_errno __attribute__((cleanup(errno_keep), unused)) = __errno_location()
 
-static inline void frame_keep(const char *unused __attribute__((unused)))
+static inline void errno_keep(int *volatile *address)
 {
-    __asm__ volatile("");
+    (void)*address;
 }
 
 static inline void keeps_a_thread(void)
