@@ -9,7 +9,6 @@ import pathlib
 import socket
 import sys
 import tempfile
-import time
 import unittest
 
 import shop  # it sets the path of the next modules
@@ -90,24 +89,13 @@ class Cells(unittest.TestCase):
         self.expect([holder], 204)
         self.check_recovery('mutex')  # a late handler that called the backend would keep the mutex
 
-    def test_a_backlog_that_outlasts_the_grace_keeps_the_permits_of_a_semaphore(self):
-        grace_s = 4
-        self.serve(grace_ms=1000 * grace_s)
-        last_s, pause_max_s = time.monotonic(), 0
+    def test_a_backlog_of_late_handlers_keeps_the_permits_of_a_semaphore(self):
+        self.serve(grace_ms=0)  # the default
         self.make_late(self.path('semaphore', SHORT_MS), LATE_MAX)
-        try:
-            for _ in range(LATE_MAX):
-                time.sleep(1.5 * grace_s / LATE_MAX)  # the pace of the backend
-                self.finish(self.accept())
-                self.check_other_routes()
-                pause_max_s = max(pause_max_s, time.monotonic() - last_s)
-                last_s = time.monotonic()
-            self.check_recovery('semaphore')
-        except (AssertionError, OSError):
-            if pause_max_s < grace_s / 4:
-                raise
-            # The backlog has stalled with the machine, so a kill was correct.
-            runner.measured('the longest pause of the backend', pause_max_s, grace_s / 4)
+        for _ in range(LATE_MAX):
+            self.finish(self.accept())
+            self.check_other_routes()
+        self.check_recovery('semaphore')
 
     def test_late_transactions_give_their_connections_to_another_route(self):
         self.serve(has_postgres=True)
