@@ -242,6 +242,21 @@ SHARING_STORY(tries_and_timed_locks_give_up_and_readers_share)
         expect_result(READ, reading, 0);
 }
 
+STORY_WITH(a_timed_lock_waits_until_its_deadline, 1, "RES-11", play_shared)
+{
+    enum { WAIT_NS = 20000000, NS_PER_S = 1000000000 };
+    KEEP_THREAD();
+    locks_init(PTHREAD_MUTEX_RECURSIVE, PTHREAD_MUTEX_STALLED);
+    const es_pid holder = holder_start(MUTEX);
+    struct timespec end = time_after(CLOCK_MONOTONIC, 0);
+    const int64_t end_ns = end.tv_sec * NS_PER_S + end.tv_nsec + WAIT_NS;
+    end = (struct timespec){end_ns / NS_PER_S, end_ns % NS_PER_S};
+    EXPECT_INT(pthread_mutex_clocklock(&mutex, CLOCK_MONOTONIC, &end), ETIMEDOUT);
+    const struct timespec now = time_after(CLOCK_MONOTONIC, 0);
+    EXPECT_COMPARE(now.tv_sec * NS_PER_S + now.tv_nsec, >=, end_ns);
+    holder_finish(holder);
+}
+
 static void expect_to_wait(enum way taken, enum way wanted)
 {
     es_send_after(2, holder_start(taken), go);

@@ -7,6 +7,7 @@
 #include "platform/thread.h"
 #include "proc/affinity/thread_gate.h"
 #include "proc/affinity/thread_limit.h"
+#include "proc/fault/report.h"
 #include "proc/node/status.h"
 #include "proc/process/handler.h"
 #include "proc/schedule/no_thread.h"
@@ -156,12 +157,22 @@ es_err thread_open(void (*function)(void *), void *argument, const char *name, c
     return is_refusing ? ES_EOS : real_open(function, argument, name, unblocked, out);
 }
 
+static _Atomic(bool) has_named_cause;
+
+static void report_read(const char *text, size_t length)
+{
+    static const char cause[] = "it was pinned, but the OS had no other thread";
+    if (memmem(text, length, cause, strlen(cause)))
+        has_named_cause = true;
+}
+
 NODE_STORY(a_pinned_process_exits_with_system_limit_once_others_had_to_use_its_thread, .schedulers = 1)
 {
     es_ref monitors[SPARES];
     es_pid pinned[SPARES];
     int count = 0;
     pinned_count = 0;
+    esi_report_set_sink(report_read);
     is_refusing = true;
     do {
         pinned[count] = es_spawn_monitor(&monitors[count], pins);
@@ -173,6 +184,8 @@ NODE_STORY(a_pinned_process_exits_with_system_limit_once_others_had_to_use_its_t
         es_send(pinned[i], go);
         EXPECT(got_down(monitors[i], pinned[i], i < count - 1 ? es_am_normal : es_am_system_limit));
     }
+    EXPECT_SOON(has_named_cause);
+    esi_report_set_sink(NULL);
 }
 
 /* ---- the sites of ES_BLOCKING ---- */
