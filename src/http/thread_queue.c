@@ -5,7 +5,7 @@
 
 #include <engset/mutex.h>
 #include "http/request.h"
-#include "listener/handler_control.h"
+#include "proc/affinity/thread_gate.h"
 
 enum { QUEUE_COUNT = 64, POLL_MS = 1 };
 enum { MARGIN_MS = 50 }; /* so that the request does not become late */
@@ -38,7 +38,8 @@ static bool queue_join(struct queue *queue, const void *route)
 
 static enum esi_gate gate_check(const es_http *r, es_pid *holder)
 {
-    return esi_handler_check_gate(esi_http_route_key(r), holder);
+    *holder = ES_NO_PID;
+    return esi_thread_gate_check(esi_http_route_key(r), &holder->id);
 }
 
 static bool gate_await_open(const es_http *r, es_pid *holder)

@@ -6,6 +6,7 @@
 #include "behaviour/part.h"
 #include "inspect/running.h"
 #include "platform/thread.h"
+#include "proc/affinity/thread_gate.h"
 #include "proc/process/defer.h"
 #include "proc/process/end_state.h"
 #include "proc/process/handler.h"
@@ -70,15 +71,6 @@ bool esi_handler_start(const void *route, const char *label, struct esi_transact
         esi_label_set(self->id, label);
     esi_leave();
     return !esi_thread_gate_may_be_closed();
-}
-
-enum esi_gate esi_handler_check_gate(const void *route, es_pid *holder)
-{
-    *holder = ES_NO_PID;
-    esi_enter();
-    const enum esi_gate gate = esi_thread_gate_check(route, &holder->id);
-    esi_leave();
-    return gate;
 }
 
 bool esi_handler_is_zombie(es_pid pid)

@@ -6,7 +6,6 @@
 
 #include <engset/term.h>
 #include "base/transaction_observer.h"
-#include "proc/affinity/thread_gate.h"
 
 /* What a late handler does at one moment. */
 enum esi_late_state {
@@ -26,10 +25,9 @@ ES_API bool esi_handlers_are_current(const void *spec);
 ES_API bool esi_is_constant(const void *address);
 
 /* The caller handles a request of `route`: proc/process/handler.h. `label`, which may be NULL, also names its leaks.
- * False: the next function may not find the gate open. */
+ * False: esi_thread_gate_check() may not find the gate open. */
 ES_API bool esi_handler_start(const void *route, const char *label,
                               struct esi_transaction_observer *observer);
-ES_API enum esi_gate esi_handler_check_gate(const void *route, es_pid *holder);
 
 /* Raises the caller's limit. `bytes` may be negative. */
 ES_API void esi_handler_raise_memory_limit(int64_t bytes);

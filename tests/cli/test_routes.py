@@ -235,7 +235,7 @@ class Hanging(Routes):
         self.check_recovery()
 
     def test_a_route_does_not_get_the_last_threads(self):
-        self.env['ES_SPARE_THREADS'] = '24'
+        self.env.update(ES_SPARE_THREADS='24', ES_DEDICATED_THREADS='1')
         self.serve_hanging(grace_ms=test_http.LONG_MS, late_max='ES_INFINITY')
         self.wait_for_rejection()
         self.assertIn(self.expect('GET /waiting', 200), range(18, 24))
@@ -243,7 +243,7 @@ class Hanging(Routes):
         self.check_recovery()
 
     def test_a_burst_waits_for_threads(self):
-        self.env['ES_SPARE_THREADS'] = '24'
+        self.env.update(ES_SPARE_THREADS='24', ES_DEDICATED_THREADS='1')
         self.serve_hanging(grace_ms=test_http.LONG_MS)
         with concurrent.futures.ThreadPoolExecutor(40) as clients:
             responses = []

@@ -320,10 +320,7 @@ static uint64_t holder;
 
 static enum esi_gate gate_of(const char *route)
 {
-    esi_enter();
-    const enum esi_gate gate = esi_thread_gate_check(route, &holder);
-    esi_leave();
-    return gate;
+    return esi_thread_gate_check(route, &holder);
 }
 
 /* The gate renews its sample when its clock has advanced. */
@@ -344,7 +341,7 @@ NODE_STORY(a_route_waits_for_the_last_threads_and_is_rejected_when_its_handlers_
         start_handlers(&second_route, 1);
         AWAIT_GATE(&second_route, ESI_GATE_WAIT);
         for (int i = 0; i < 2; i++)
-            esi_handler_mark_late(pids[i].id, false);
+            esi_handler_mark_late(pids[i].id);
         AWAIT_GATE(&first_route, ESI_GATE_REJECT);
         EXPECT_INT(gate_of(&second_route), ESI_GATE_WAIT);
         release_all();

@@ -12,8 +12,7 @@
 #ifndef PROC_AFFINITY_THREAD_GATE_H
 #define PROC_AFFINITY_THREAD_GATE_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include <engset/base.h>
 
 enum esi_gate { ESI_GATE_OPEN, ESI_GATE_WAIT, ESI_GATE_REJECT };
 
@@ -21,8 +20,8 @@ enum esi_gate { ESI_GATE_OPEN, ESI_GATE_WAIT, ESI_GATE_REJECT };
 bool esi_thread_gate_may_be_closed(void);
 
 /* Decides whether a handler of `route` may start. Unless the gate is open, `*holder` gets the id of a handler of that
- * route that holds a thread. A process, in the runtime. */
-enum esi_gate esi_thread_gate_check(const void *route, uint64_t *holder);
+ * route that holds a thread. A process, outside the runtime. */
+ES_API enum esi_gate esi_thread_gate_check(const void *route, uint64_t *holder);
 
 /* Are so few threads left that no route may try again? Any thread. */
 bool esi_thread_gate_is_exhausted(void);
