@@ -434,13 +434,13 @@ class Postgres(Service):
         before = writes()
         self.wait_until(writes, lambda now: now >= before + 100)
 
-    def load_stop(self, statuses):
+    def load_stop(self, statuses, optional=frozenset()):
         self.load_await()
         self.load.send_signal(signal.SIGINT)
         output = self.load.stdout.read()
         print(output)
         self.assertNotIn('Socket errors', output)
-        self.assertEqual({int(status) for status in re.findall(r'^status (\d+)', output, re.M)}, statuses, output + self.log()[-3000:])
+        self.assertEqual({int(status) for status in re.findall(r'^status (\d+)', output, re.M)} - optional, statuses, output + self.log()[-3000:])
         return int(re.search(r'^slowest (\d+)', output, re.M)[1]) / 1e6
 
     def backends(self):
@@ -512,7 +512,7 @@ class Postgres(Service):
                 self.expect('GET /health', 504)
                 time.sleep(0.1)
             start()
-            self.assertLess(self.load_stop({200, 504}), LATE_S)
+            self.assertLess(self.load_stop({200, 504}, optional={503}), LATE_S)  # the breaker may open
 
             self.set_limit(LONG_MS)
             self.load_start()
