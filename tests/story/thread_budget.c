@@ -2,8 +2,10 @@
 #include <sys/param.h>
 #include <sys/resource.h>
 #include "../boundary/boundary.h"
+#include "base/log.h"
 #include "bounds.h"
 #include "expect.h"
+#include "outcome.h"
 #include "platform/thread.h"
 #include "proc/affinity/thread_gate.h"
 #include "proc/affinity/thread_limit.h"
@@ -88,6 +90,67 @@ NODE_STORY(so_do_those_that_compute_first, .schedulers = 1, .spare_thread_limit 
     start(blocks_later, &first_route, 12);
     EXPECT_COMPARE(node_info().dedicated_threads, >=, 12 - 4);
     release_all();
+}
+
+static pthread_spinlock_t spin_lock;
+
+static void spins(const char *)
+{
+    begun_count++;
+    pthread_spin_lock(&spin_lock);
+    pthread_spin_unlock(&spin_lock);
+}
+
+NODE_STORY(waiters_for_a_spin_lock_leave_a_thread_for_its_holder, .schedulers = 1, .spare_thread_limit = 2)
+{
+    if (ESI_TSAN) /* it defines the functions of pthreads in the program */
+        return;
+    pthread_spin_init(&spin_lock, PTHREAD_PROCESS_PRIVATE);
+    pthread_spin_lock(&spin_lock);
+    start(spins, &first_route, 4);
+    pthread_spin_unlock(&spin_lock);
+    release_all();
+}
+
+static void waits_with_lock(const char *)
+{
+    pthread_mutex_t own = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&own);
+    begun_count++;
+    REPEAT_UNTIL(is_released, es_sleep(10));
+    pthread_mutex_unlock(&own);
+}
+
+NODE_STORY(holders_of_locks_past_the_limit_take_no_spares, .schedulers = 1, .spare_thread_limit = 8,
+           .dedicated_thread_limit = 8)
+{
+    if (ESI_TSAN) /* it defines the functions of pthreads in the program */
+        return;
+    start(waits_with_lock, &first_route, 20);
+    start_others(2);
+    release_all();
+}
+
+static pthread_mutex_t long_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void holds_for_a_minute(void)
+{
+    pthread_mutex_lock(&long_mutex);
+    es_sleep(60000);
+    pthread_mutex_unlock(&long_mutex);
+}
+
+LOGGED_STORY(a_timed_lock_counts_simulated_time_and_a_long_wait_for_a_neighbour_is_logged)
+{
+    if (ESI_TSAN) /* it defines the functions of pthreads in the program */
+        return;
+    es_spawn(holds_for_a_minute);
+    es_sleep(1);
+    EXPECT_INT(pthread_mutex_timedlock(&long_mutex, &(struct timespec){time(NULL) + 3, 0}), ETIMEDOUT);
+    EXPECT(!is_logged("has held the lock"));
+    pthread_mutex_lock(&long_mutex);
+    pthread_mutex_unlock(&long_mutex);
+    EXPECT_INT(times_logged("has held the lock"), 1);
 }
 
 /* The processes that the caller wakes stand in the run queue, and its timer expires while the first ones block. */
@@ -199,7 +262,7 @@ static __attribute__((noinline)) void call_in_section(void (*function)(void))
     }
 }
 
-static void reads(void)
+static void reads_in_section(void)
 {
     call_in_section(blocks);
 }
@@ -230,11 +293,30 @@ static int start_callers(es_pid (*spawn)(void))
 
 static es_pid spawn_reader(void)
 {
-    return es_spawn(reads);
+    return es_spawn(reads_in_section);
 }
 
 #define SITE_STORY(name) \
     NODE_STORY(name, .schedulers = 1, .spare_thread_limit = 16, .dedicated_thread_limit = LIMIT)
+
+static _Atomic(bool) has_named_limit;
+
+static void note_limit(int, const char *line, size_t length)
+{
+    if (memmem(line, length, "ES_BLOCKING waits", strlen("ES_BLOCKING waits")))
+        has_named_limit = true;
+}
+
+SITE_STORY(the_log_names_a_wait_for_a_site)
+{
+    const enum esi_log_level before = esi_log_set_level(ESI_LOG_WARNING);
+    esi_log_set_sink(note_limit);
+    start_callers(spawn_reader);
+    EXPECT_SOON(has_named_limit);
+    release_all();
+    esi_log_set_sink(NULL);
+    esi_log_set_level(before);
+}
 
 SITE_STORY(calls_of_a_full_site_wait_without_a_thread_and_their_writer_passes_them)
 {
