@@ -90,7 +90,9 @@ enum esi_late_state esi_handler_examine(es_pid pid)
         return ESI_LATE_COMPUTES;
     if (info.state != ES_STATE_RUNNING)
         return ESI_LATE_WAITS;
+    esi_enter(); /* no kill while it has the lock of the workers */
     const pid_t tid = esi_running_thread(pid);
+    esi_leave();
     if (tid == 0) /* its time slice has just ended */
         return ESI_LATE_COMPUTES;
     return esi_thread_state_of(tid) == ESI_THREAD_RUNNABLE ? ESI_LATE_COMPUTES : ESI_LATE_BLOCKS;

@@ -344,19 +344,17 @@ static void socket_warn_of_numbered(const es_behaviour *listener)
                 listener->name, name, name, second);
 }
 
-/* For a socket from systemd, or from an earlier version. The default replaces no keepalive that it already has. A Unix
- * socket rejects these options. */
+/* For a socket from systemd, or from an earlier version. The default replaces no keepalive that it already has. */
 static void socket_ensure_keepalive(int fd, const es_listener_spec *spec)
 {
     const int64_t keepalive_ms = spec->socket.keepalive_ms;
     int is_on = 0;
-    if (keepalive_ms == ES_INFINITY) {
-        (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &is_on, sizeof is_on);
+    if (esi_os_getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &is_on, &(socklen_t){sizeof is_on}) != 0)
         return;
-    }
-    (void)esi_os_getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &is_on, &(socklen_t){sizeof is_on});
-    if (keepalive_ms > 0 || !is_on)
-        (void)esi_keepalive_set(fd, keepalive_ms);
+    if (keepalive_ms == ES_INFINITY) /* clearing it cannot fail where reading it has worked */
+        (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){0}, sizeof(int));
+    else if (keepalive_ms > 0 || !is_on)
+        (void)esi_keepalive_set(fd, keepalive_ms); /* a Unix socket rejects it */
 }
 
 es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listener_socket *out)

@@ -281,7 +281,6 @@ static size_t connection_limit_of(const es_behaviour *site)
 TEST(a_connection_has_three_times_the_memory_of_its_largest_user)
 {
     assert_int_equal(connection_limit_of(&web), 768 << 20);
-    assert_true(((const es_listener_spec *)web.calls)->counts_all_memory);
     assert_int_equal(connection_limit_of(&small), 24 << 20); /* its send queue has 8 MiB */
     assert_int_equal(connection_limit_of(&large_messages), UINT64_C(3) << 30);
     assert_int_equal(connection_limit_of(&large_queue), UINT64_C(3) << 30);

@@ -164,28 +164,22 @@ static ESI_CHECK_CODE bool neighbour_holds(const struct esi_worker *w, struct es
     return held->is_incomplete && shows_thread && !is_own && own_count == w->use.lock_count;
 }
 
-static void neighbour_warn(const void *lock)
-{
-    esi_enter();
-    esi_log_limited(1, ESI_LOG_WARNING, "a process on this thread has held the lock %p for seconds", lock);
-    esi_leave();
-}
-
 /* It polls, so that an unlock pays nothing for this rare case. */
 bool esi_lock_await_neighbours(struct esi_lock_request request)
 {
     enum { PAUSE_MAX_MS = 16, POLLS_BEFORE_WARNING = 300 };
     const int64_t end_ns = es_now_ns() + (int64_t)esi_time_left_ns(request.clock, request.end, INT64_MAX / 2);
-    int64_t pause_ms = 1;
     for (int64_t polls = 0; !esi_fork_is_copy() && neighbour_holds(esi_worker_self(), request); polls++) {
         if (!request.may_wait || es_now_ns() >= end_ns)
             return false;
-        if (polls == POLLS_BEFORE_WARNING)
-            neighbour_warn(request.address);
+        if (polls == POLLS_BEFORE_WARNING) {
+            esi_enter();
+            esi_log_limited(1, ESI_LOG_WARNING, "a process has held the lock %p for 4 s", request.address);
+            esi_leave();
+        }
         waiter_crash_if_dead(request.address, request.kind);
         esi_worker_note_errno_use(esi_worker_self());
-        es_sleep(pause_ms);
-        pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS);
+        es_sleep(MIN(polls + 1, PAUSE_MAX_MS));
     }
     return true;
 }

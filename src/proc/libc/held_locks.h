@@ -35,9 +35,14 @@ struct esi_held_lock {
 
 /* The newest entry stands last. All zero: empty. */
 struct esi_held_locks {
-    size_t count;
+    union {
+        struct {
+            uint32_t count;
+            uint32_t is_incomplete; /* the table has been full, or a process has left a lock on this thread */
+        };
+        uint64_t is_used; /* tests both with one instruction */
+    };
     struct esi_held_lock entries[ESI_HELD_LOCKS_MAX];
-    bool is_incomplete;       /* the table has been full, or a process has left a lock on this thread */
     const void *awaited;      /* the lock that the thread last began to wait for: fault/stuck.h */
     struct timespec wait_end; /* other threads write its seconds: contended_locks.h */
 };
