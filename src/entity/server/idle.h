@@ -50,7 +50,7 @@ void esi_idler_fini(struct esi_idler *idler);
 /* The entity is busy at first. */
 void esi_idler_init(struct esi_idler *idler, struct esi_idle_queue *queue, int64_t max);
 
-/* May the entity handle a message without leaving the queue? That is so far below the limit, where none is chosen. The
+/* May the entity handle a message without leaving the queue? Yes, if few are counted, since then none is chosen. The
  * requests of a service then share no lock. An entity that is chosen nevertheless stops only after its callback. */
 bool esi_idler_may_keep_place(const struct esi_idler *idler);
 
