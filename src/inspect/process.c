@@ -118,8 +118,6 @@ static void info_add_pending(const struct esi_held *held, void *context)
     const struct esi_pending_count pending = esi_held_count_pending(held);
     info->messages = held->process->mailbox.count + pending.messages;
     info->memory_bytes = held->process->memory_bytes + pending.bytes + info->table_bytes;
-    if (info->counts_all_memory)
-        info->memory_bytes += info->runtime_bytes;
 }
 
 /* Not inlined: the caller may have changed its thread. */

@@ -171,9 +171,7 @@ __attribute__((noinline, no_sanitize("thread"))) static bool owner_is_above_limi
     const size_t limit = extra ? extra->memory_limit_bytes : 0;
     if (!limit)
         return false;
-    const int64_t charged =
-        esi_counts_all_memory(esi_process_slot(owner)) ? esi_charged_total_bytes(owner) : 0;
-    return (size_t)(p->memory_bytes + owner_bytes(owner) + charged) > limit;
+    return (size_t)(p->memory_bytes + owner_bytes(owner) + esi_charged_total_bytes(owner)) > limit;
 }
 
 static void limit_arrive(struct esi_process *self, struct esi_message *signal)

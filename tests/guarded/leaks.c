@@ -210,9 +210,8 @@ static void expect_limited_exit(void (*function)(void), bool counts_malloc, es_a
 {
     es_ref monitor;
     allocated_count = 0;
-    const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = MIB, .counts_all_memory = true,
-                                            .counts_malloc = counts_malloc, .monitor = &monitor),
-                                    function);
+    const es_pid pid = es_spawn_opt(
+        ES_WITH(.memory_limit_bytes = MIB, .counts_malloc = counts_malloc, .monitor = &monitor), function);
     EXPECT(got_down(monitor, pid, reason));
 }
 

@@ -21,8 +21,6 @@ static es_answer probe_call(session *self, es_term request, es_from from)
 SESSION_SERVER(line_server, .framing = ES_PACKET_LINE);
 ES_SERVER(probe_server, session, .init = session_init, .call = probe_call);
 ES_LISTENER(plain, .server = &probe_server, LOOPBACK, .memory_limit_bytes = BIG / 32);
-ES_LISTENER(counting, .server = &probe_server, LOOPBACK, .memory_limit_bytes = BIG / 32,
-            .counts_all_memory = true);
 ES_LISTENER(bounded, .server = &probe_server, LOOPBACK, .message_limit = 4);
 ES_LISTENER(tuned, .server = &probe_server, LOOPBACK,
             .socket = {.keepalive_ms = 89001, .send_buffer_bytes = 20000, .receive_buffer_bytes = 30000});
@@ -139,10 +137,9 @@ SIMULATED_STORY(an_option_that_cannot_hold_is_refused, "")
     EXPECT(es_pid_is_none(es_start(&negative, 0)));
 }
 
-LARGE_STORY(timers_count_for_the_memory_limit_only_with_counts_all_memory)
+LARGE_STORY(timers_count_for_the_memory_limit)
 {
-    EXPECT_INT(es_try_ask(server_of(&plain), timers, PATIENCE_MS, ES_ANY), ES_OK);
-    EXPECT_INT(es_try_ask(server_of(&counting), timers, PATIENCE_MS, ES_ANY), ES_ECLOSED);
+    EXPECT_INT(es_try_ask(server_of(&plain), timers, PATIENCE_MS, ES_ANY), ES_ECLOSED);
 }
 
 static size_t memory_limit_of(const es_behaviour *listener)
@@ -159,10 +156,9 @@ SIMULATED_STORY(the_default_memory_limit_leaves_space_for_the_buffers, "")
     EXPECT_INT(memory_limit_of(&unlimited), 0);
 }
 
-REAL_STORY(the_default_memory_limit_counts_all_and_kills, 1, "")
+REAL_STORY(the_default_memory_limit_kills, 1, "")
 {
     const es_pid server = server_of(&defaults);
-    EXPECT(info_of(server).counts_all_memory);
     EXPECT_INT(es_try_ask(server, 257 * BIG, PATIENCE_MS, ES_ANY), ES_ECLOSED);
 }
 

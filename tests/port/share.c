@@ -59,7 +59,7 @@ static int64_t memory_after_borrowers(int count)
         wait_for_end(esi_spawn_borrower(exits, ES_T(es_am_normal)));
     es_sleep(1);
     EXPECT(es_process_info(es_self(), &info));
-    return info.memory_bytes;
+    return info.memory_bytes + info.runtime_bytes;
 }
 
 static void restarts_borrowers(void)
@@ -70,7 +70,7 @@ static void restarts_borrowers(void)
 
 SIMULATED_STORY(a_parent_keeps_no_record_of_earlier_borrowers, "")
 {
-    EXPECT_GONE(es_spawn_opt(ES_WITH(.counts_all_memory = true), restarts_borrowers));
+    EXPECT_GONE(es_spawn(restarts_borrowers));
 }
 
 static void closes(es_term unused)

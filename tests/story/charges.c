@@ -1,5 +1,5 @@
-/* tests/story/charges.c - memory that the runtime holds for a process: it shows by kind, and counts for the limit
- * with .counts_all_memory. */
+/* tests/story/charges.c - memory that the runtime holds for a process: it shows by kind, and counts for the
+ * limit. */
 #include <engset.h>
 #include "expect.h"
 #include "leftovers.h"
@@ -71,6 +71,12 @@ static int64_t own_bytes(void)
     return info_of(es_self()).runtime_bytes;
 }
 
+static bool bound_holds(void)
+{
+    const struct esi_process *self = esi_process_slot(es_self().id);
+    return esi_charged_bytes_bound(self) >= own_bytes();
+}
+
 static void hoards(es_term args)
 {
     int way = 0;
@@ -79,11 +85,13 @@ static void hoards(es_term args)
     EXPECT_INT(own_bytes(), 0);
     const enum esi_charge_kind kind = take_one(way, peer);
     const int64_t one_bytes = own_bytes();
-    for (int i = 1; i < COUNT; i++)
+    for (int i = 1; i < COUNT; i++) {
         take_one(way, peer);
+        EXPECT(bound_holds());
+    }
     EXPECT_INT(esi_charged_bytes(es_self().id, kind), COUNT * one_bytes);
     EXPECT(own_bytes() > LIMIT_BYTES);
-    es_free(es_alloc(8)); /* checks the limit, without the option too */
+    es_free(es_alloc(8)); /* checks the limit */
     es_exit(done);
 }
 
@@ -92,20 +100,20 @@ static void hoards_until_killed(es_term args)
     int way = 0;
     es_pid peer = ES_NO_PID;
     EXPECT(es_match(args, ES_TUPLE(&way, &peer)));
-    for (int i = 0; i < COUNT; i++)
+    for (int i = 0; i < 10 * COUNT; i++)
         take_one(way, peer);
 }
 
-static void expect_ends(void (*hoarder)(es_term), bool counts_all, es_atom expected)
+static void expect_ends(void (*hoarder)(es_term), size_t limit_bytes, es_atom expected)
 {
     for (int way = 0; way < WAYS; way++) {
         const struct leftovers before = leftovers_now();
         const es_pid peer = es_spawn(exits_when_told);
         es_ref ref;
         es_atom reason = es_am_undefined;
-        const es_pid pid = es_spawn_opt(ES_WITH(.monitor = &ref, .memory_limit_bytes = LIMIT_BYTES,
-                                                .message_limit = 9, .counts_all_memory = counts_all),
-                                        hoarder, ES_TUPLE(way, peer));
+        const es_pid pid =
+            es_spawn_opt(ES_WITH(.monitor = &ref, .memory_limit_bytes = limit_bytes, .message_limit = 9),
+                         hoarder, ES_TUPLE(way, peer));
         EXPECT(got_down(ref, pid, &reason));
         EXPECT_EQUAL(ES_TUPLE(way, reason), ES_TUPLE(way, expected));
         tell_to_exit(peer, es_am_normal);
@@ -115,14 +123,15 @@ static void expect_ends(void (*hoarder)(es_term), bool counts_all, es_atom expec
     }
 }
 
-STORY(each_kind_shows_and_ends_no_process_without_the_option, "")
+STORY(each_kind_shows_and_ends_no_process_below_its_limit, "")
 {
-    expect_ends(hoards, false, done);
+    expect_ends(hoards, 1 << 24, done);
 }
 
-STORY(each_kind_counts_for_the_limit_with_the_option, "")
+STORY(each_kind_counts_for_the_limit, "")
 {
-    expect_ends(hoards_until_killed, true, es_am_killed);
+    expect_ends(hoards_until_killed, LIMIT_BYTES, es_am_killed);
+    expect_ends(hoards_until_killed, 6 * LIMIT_BYTES, es_am_killed); /* above the bound for small charges */
 }
 
 STORY(what_is_given_back_counts_no_more, "")
@@ -192,25 +201,6 @@ STORY(the_timers_of_an_ended_process_do_not_count_for_the_next_of_its_slot, "")
         es_send(pid, ES_TUPLE(go, timer));
         EXPECT(got_down(monitor, pid, &timer));
     }
-}
-
-static es_err starts_waiter(es_term args, es_started *out)
-{
-    (void)args;
-    out->pid = es_spawn_opt(ES_WITH(.link = true, .name = "done"), waits);
-    return ES_OK;
-}
-
-ES_SERVER(idler, int);
-ES_SUPERVISOR(parent, ES_CHILDREN({.id = "server", ES_START(idler, .name = "go"), .counts_all_memory = true},
-                                  {.id = "function", .start = starts_waiter, .counts_all_memory = true}));
-
-STORY(a_child_gets_the_option_from_its_specification, "")
-{
-    const es_pid supervisor = es_start_link(&parent, go);
-    EXPECT(!info_of(supervisor).counts_all_memory);
-    EXPECT(info_of(es_whereis(go)).counts_all_memory);
-    EXPECT_INT(info_of(es_whereis(done)).memory_bytes, sizeof(struct esi_process) + ESI_LINK_BYTES);
 }
 
 static void expect_left(struct leftovers before, const char *what)

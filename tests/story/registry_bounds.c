@@ -556,15 +556,14 @@ static void hoards(es_term way)
             EXPECT_INT(es_registry_join(rooms, i, 0), ES_OK);
 }
 
-REGISTRY_STORY(entries_count_for_the_limit_only_with_counts_all_memory, play_real)
+REGISTRY_STORY(entries_count_for_the_limit, play_real)
 {
     for (int way = 0; way < WAYS; way++)
-        for (int counts = 0; counts < 2; counts++) {
+        for (int is_limited = 0; is_limited < 2; is_limited++) {
             es_ref monitor;
             const es_pid pid = es_spawn_opt(
-                ES_WITH(.monitor = &monitor, .memory_limit_bytes = 8192, .counts_all_memory = counts), hoards,
-                way);
-            EXPECT(got_down(monitor, pid, counts ? es_am_killed : es_am_normal));
+                ES_WITH(.monitor = &monitor, .memory_limit_bytes = is_limited ? 8192 : 0), hoards, way);
+            EXPECT(got_down(monitor, pid, is_limited ? es_am_killed : es_am_normal));
         }
 }
 

@@ -48,10 +48,8 @@ static void check_limits(es_child_spec spec)
     spec.args = "grow";
     EXPECT(es_add_child(sup, &spec, NULL, NULL) == ES_ECLOSED && detail_has("killed"));
     spec.args = "hoard";
-    spec.counts_all_memory = true;
     EXPECT(es_add_child(sup, &spec, NULL, NULL) == ES_ECLOSED);
     EXPECT(detail_has("killed"));
-    spec.counts_all_memory = false;
     spec.args = NULL;
     EXPECT(es_add_child(sup, &spec, &first, NULL) == ES_OK && ends_by_memory(first));
     do

@@ -69,14 +69,13 @@ static void borrows_and_stores(es_term table)
     waits();
 }
 
-TABLE_STORY(one_loan_counts_for_the_limit_if_all_memory_does, play)
+TABLE_STORY(one_loan_counts_for_the_limit, play)
 {
     const es_table table = new_table(.kind = ES_TABLE_SET);
     put(table, 1, large_list());
-    EXPECT_DOWN(spawn_limited(LARGE_BYTES / 2, false, borrows, table), "normal");
-    EXPECT_DOWN(spawn_limited(LARGE_BYTES / 2, true, borrows, table), "killed");
-    EXPECT_DOWN(spawn_limited(LARGE_BYTES * 3 / 2, true, borrows, table), "normal");
-    EXPECT_DOWN(spawn_limited(LARGE_BYTES * 3 / 2, true, borrows_and_stores, table), "killed");
+    EXPECT_DOWN(spawn_limited(LARGE_BYTES / 2, borrows, table), "killed");
+    EXPECT_DOWN(spawn_limited(LARGE_BYTES * 3 / 2, borrows, table), "normal");
+    EXPECT_DOWN(spawn_limited(LARGE_BYTES * 3 / 2, borrows_and_stores, table), "killed");
 }
 
 int main(void)

@@ -166,8 +166,8 @@ TABLE_STORY(only_what_is_returned_is_copied, play_in_two_worlds)
         const es_table table = new_table(.kind = kind);
         put(table, 1, large_list());
         put(table, 2, go);
-        EXPECT_DOWN(spawn_limited(LARGE_BYTES / 2, true, scans, table), "normal");
-        EXPECT_DOWN(spawn_limited(LARGE_BYTES / 2, false, selects_all, table), "killed");
+        EXPECT_DOWN(spawn_limited(LARGE_BYTES / 2, scans, table), "normal");
+        EXPECT_DOWN(spawn_limited(LARGE_BYTES / 2, selects_all, table), "killed");
     }
 }
 

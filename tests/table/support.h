@@ -72,12 +72,10 @@ static inline es_term large_list(void)
 }
 
 /* Returns a monitor. */
-static inline es_ref spawn_limited(size_t limit_bytes, bool counts_all, void (*body)(es_term), es_table table)
+static inline es_ref spawn_limited(size_t limit_bytes, void (*body)(es_term), es_table table)
 {
     es_ref monitor;
-    es_spawn_opt(
-        ES_WITH(.monitor = &monitor, .memory_limit_bytes = limit_bytes, .counts_all_memory = counts_all),
-        body, table);
+    es_spawn_opt(ES_WITH(.monitor = &monitor, .memory_limit_bytes = limit_bytes), body, table);
     return monitor;
 }
 

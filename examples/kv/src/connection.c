@@ -164,5 +164,5 @@ ES_SERVER(connection_server, connection, .frame = connection_frame, .packet = co
 /* README.md derives the bound of the node's memory from these limits. */
 ES_LISTENER(kv_listener, .server = &connection_server, .address = "127.0.0.1:6379", .setting = "listen",
             .max_packet_bytes = 1 << 20, .max_queued_bytes = 4 << 20, .memory_limit_bytes = 16 << 20,
-            .counts_all_memory = true, .send_timeout_ms = 10000, .batches_output = true,
-            .stops_with_client = true, .drain_ms = 100); /* clients of Redis do not leave by themselves */
+            .send_timeout_ms = 10000, .batches_output = true, .stops_with_client = true,
+            .drain_ms = 100); /* clients of Redis do not leave by themselves */

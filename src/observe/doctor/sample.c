@@ -172,7 +172,7 @@ static int64_t candidate_rank(const struct candidate *candidate)
         rank += ESI_SUSPECT_BYTES;
     if (now.messages >= ESI_SUSPECT_MESSAGES || esi_limit_is_near(now.messages, process_message_limit(p)))
         rank += now.messages * MESSAGE_WEIGHT_BYTES;
-    const int64_t runtime_bytes = esi_counts_all_memory(p) ? esi_charged_total_bytes(candidate->id) : 0;
+    const int64_t runtime_bytes = esi_charged_total_bytes(candidate->id);
     const int64_t total_bytes = now.memory_bytes + esi_owned_table_bytes(candidate->id) + runtime_bytes;
     if (total_bytes < ESI_SUSPECT_BYTES)
         return rank;
@@ -310,7 +310,7 @@ static void suspect_sample(struct esi_suspect *suspect, struct history *history,
     suspect->function = (uintptr_t)info.function;
     suspect->messages.samples[sample] = info.messages;
     suspect->messages.limit = process_message_limit(esi_process_slot(suspect->id));
-    suspect->memory.samples[sample] = info.memory_bytes - info.table_bytes;
+    suspect->memory.samples[sample] = info.memory_bytes + info.runtime_bytes - info.table_bytes;
     suspect->table_bytes = info.table_bytes;
 }
 

@@ -45,10 +45,9 @@ void esi_process_function(const es_info *info, struct esi_symbol *out)
     esi_inspect_leave();
 }
 
-/* An operator sees all memory of a process, whether it counts for a limit or not. */
 static int64_t process_total_bytes(const es_info *info)
 {
-    return info->memory_bytes + (info->counts_all_memory ? 0 : info->runtime_bytes);
+    return info->memory_bytes + info->runtime_bytes;
 }
 
 static void process_put_names(struct esi_query *query, const es_info *info)

@@ -40,6 +40,17 @@ static uint64_t charge_add_wrapping(uint64_t word, uint64_t id, uint64_t bytes)
     return charge_generation(id) | (sum & BYTES_MASK);
 }
 
+/* Call it with each word that a charge has stored. A word of timers is at least their figure (I3). If the slot has a new
+ * process by now, the flag only costs that one time. relaxed: see esi_charged_bytes_bound(). */
+static inline void charge_note_size(uint64_t id, uint64_t word)
+{
+    if (__builtin_expect((word & BYTES_MASK) <= ESI_SMALL_CHARGE_BYTES, 1))
+        return;
+    struct esi_process *p = esi_process_slot(id);
+    if (!(atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_LARGE_CHARGE))
+        atomic_fetch_or_explicit(&p->flags, ESI_FLAG_LARGE_CHARGE, memory_order_relaxed);
+}
+
 /* For the first charge of that kind in the life of the process `id`. */
 static __attribute__((noinline)) void charge_self_first(uint64_t id, enum esi_charge_kind kind,
                                                         uint64_t bytes)
@@ -51,6 +62,7 @@ static __attribute__((noinline)) void charge_self_first(uint64_t id, enum esi_ch
     if (kind == ESI_CHARGE_TIMERS)
         atomic_store_explicit(esi_charge_credits_of(word), charge_generation(id), memory_order_release);
     atomic_store_explicit(word, charge_add_wrapping(0, id, bytes), memory_order_release);
+    charge_note_size(id, bytes);
 }
 
 /* relaxed: I3. release: pairs with the load in charge_read_wrapping(). */
@@ -60,10 +72,13 @@ void esi_memory_charge_self(const struct esi_process *self, enum esi_charge_kind
     const uint64_t id = self->id;
     esi_charge_word *word = esi_charge_find(id, kind);
     const uint64_t old = word ? atomic_load_explicit(word, memory_order_relaxed) : 0;
-    if (word && (old & ~BYTES_MASK) == charge_generation(id))
-        atomic_store_explicit(word, charge_add_wrapping(old, id, (uint64_t)bytes), memory_order_release);
-    else
+    if (!word || (old & ~BYTES_MASK) != charge_generation(id)) {
         charge_self_first(id, kind, (uint64_t)bytes);
+        return;
+    }
+    const uint64_t sum = charge_add_wrapping(old, id, (uint64_t)bytes);
+    atomic_store_explicit(word, sum, memory_order_release);
+    charge_note_size(id, sum);
 }
 
 void esi_memory_credit_timer(uint64_t id, size_t bytes)
@@ -88,8 +103,11 @@ size_t esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes)
     while (!esi_process_has_ended(id)) { /* after the load, for I2 */
         const uint64_t sum = charge_bytes_in(old, id) + bytes;
         const uint64_t stored = sum < BYTES_MASK ? sum : BYTES_MASK;
-        if (atomic_compare_exchange_weak(word, &old, charge_generation(id) | stored))
-            return stored;
+        if (!atomic_compare_exchange_weak(word, &old, charge_generation(id) | stored))
+            continue;
+        if (kind != ESI_CHARGE_UNOWNED)
+            charge_note_size(id, stored);
+        return stored;
     }
     return 0;
 }

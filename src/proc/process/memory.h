@@ -45,10 +45,10 @@ void esi_memory_drop(struct esi_process *self, es_term term);
  * behalf of `self`. */
 void esi_memory_check(struct esi_process *self);
 
-/* The two steps of that check, for a process that has `extra`. The first returns what its limit leaves, which may be
- * negative; INT64_MAX: it has none, or ends already. The second dooms it for having `bytes`, unless it is the
+/* The two steps of that check, for a process that has `extra`. The first returns its memory if that exceeds its
+ * limit; 0: it does not, has no limit, or ends already. The second dooms it for having `bytes`, unless it is the
  * holder of a lock: then it returns false. */
-int64_t esi_memory_free_bytes(const struct esi_process *self);
+int64_t esi_memory_over_limit_bytes(const struct esi_process *self);
 bool esi_memory_doom(struct esi_process *self, int64_t bytes);
 
 /* A holder may have so many times its limit. */

@@ -5,16 +5,18 @@
 #include "proc/process/end_change.h"
 #include "proc/process/memory.h"
 
-int64_t esi_memory_free_bytes(const struct esi_process *self)
+int64_t esi_memory_over_limit_bytes(const struct esi_process *self)
 {
-    if (!self->extra->memory_limit_bytes || esi_process_is_doomed(self))
-        return INT64_MAX;
+    const int64_t limit_bytes = (int64_t)self->extra->memory_limit_bytes;
+    if (!limit_bytes || esi_process_is_doomed(self))
+        return 0;
     int64_t bytes = self->memory_bytes + esi_owned_table_bytes(self->id);
-    if (esi_counts_all_memory(self))
-        bytes += esi_charged_total_bytes(self->id);
     if (self->extra->counts_malloc)
         bytes += esi_charged_bytes(self->id, ESI_CHARGE_UNOWNED);
-    return (int64_t)self->extra->memory_limit_bytes - bytes;
+    if (bytes + esi_charged_bytes_bound(self) <= limit_bytes)
+        return 0;
+    bytes += esi_charged_total_bytes(self->id);
+    return bytes > limit_bytes ? bytes : 0;
 }
 
 bool (*esi_memory_kill_waits_hook)(struct esi_process *p, bool is_first);
@@ -34,14 +36,14 @@ bool esi_memory_doom(struct esi_process *self, int64_t bytes)
 
 static __attribute__((noinline)) void memory_check_limit(struct esi_process *self)
 {
-    const int64_t free_bytes = esi_memory_free_bytes(self);
-    if (free_bytes < 0)
-        esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
+    const int64_t bytes = esi_memory_over_limit_bytes(self);
+    if (bytes > 0)
+        esi_memory_doom(self, bytes);
 }
 
 void esi_memory_check(struct esi_process *self)
 {
-    if (self->extra && self->extra->memory_limit_bytes)
+    if (esi_has_memory_limit(self))
         memory_check_limit(self);
 }
 

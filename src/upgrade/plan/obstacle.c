@@ -36,7 +36,7 @@ static bool limit_can_change(const struct esi_plan_subject *s, const struct esi_
         return false;
     if (spec->start && (limit == 0 || old == 0))
         return false;
-    return limit == 0 || limit >= (is_memory ? info.memory_bytes : info.messages);
+    return limit == 0 || limit >= (is_memory ? info.memory_bytes + info.runtime_bytes : info.messages);
 }
 
 static struct esi_obstacle name_find_obstacle(const struct esi_upgrade_plan *plan,

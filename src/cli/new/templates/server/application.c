@@ -5,8 +5,7 @@
 ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
               ES_CHILDREN({.id = "counter",
                            ES_START(counter_server, .name = "counter"),
-                           .memory_limit_bytes = 64 << 20,
-                           .counts_all_memory = true}));
+                           .memory_limit_bytes = 64 << 20}));
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
                .setup = counter_setup, .env = "#{limit => 1000000}");
