@@ -204,8 +204,19 @@ class Hanging(Routes):
     def metric(self, name):
         return int(re.search(f'^{re.escape(name)} (.*)', self.shell('engset metrics web_shop'), re.M)[1])
 
+    def all_stranded(self):
+        return self.metric('engset_stranded_processes')
+
     def stranded(self):
         return self.expect('GET /test/node', 200)['stranded']
+
+    def strand(self, request, count, probe):
+        """Repeats `request` until `probe()` reaches `count`. On a loaded machine, its limit may kill a handler before it blocks."""
+        def add_one():
+            self.expect(request, 504)
+            return probe()
+        self.at_once(count - probe(), lambda: self.expect(request, 504))
+        self.wait_until(add_one, lambda stranded: stranded >= count)
 
     def wait_for_rejection(self):
         self.wait_until(lambda: self.ask(self.HANG), lambda answer: answer[0] == 503 and 'overloaded' in answer[1]['error'])
@@ -229,7 +240,7 @@ class Hanging(Routes):
         self.serve_hanging(grace_ms=1)
         self.at_once(self.LATE_MAX, lambda: self.expect(self.HANG, 504))
         self.wait_for_rejection()
-        self.wait_until(lambda: self.metric('engset_stranded_processes'), lambda count: count >= self.LATE_MAX)
+        self.wait_until(lambda: self.ask(self.HANG) and self.all_stranded(), lambda count: count >= self.LATE_MAX)
         self.wait_for_rejection()
         self.check_reports(r'\d+ of its handlers are late', 'backend_get')
         self.check_recovery()
@@ -257,17 +268,16 @@ class Hanging(Routes):
     def test_the_liveness_probe_fails_for_a_deadlock_but_not_for_a_backend(self):
         count = self.STUCK_MAX + 1
         self.serve_hanging(grace_ms=1, late_max='ES_INFINITY')
-        self.at_once(count, lambda: self.expect(self.HANG, 504))
-        self.at_once(count + 1, lambda: self.expect('GET /locked_backend?limit_ms=100', 504))
+        self.strand(self.HANG, count, self.all_stranded)
+        blocked = self.all_stranded() + count + 1
+        self.strand('GET /locked_backend?limit_ms=100', blocked, self.all_stranded)
         self.expect('PUT /gate', 204)
-        self.at_once(count, lambda: self.expect('GET /gate', 504))
-        self.wait_until(lambda: self.metric('engset_stranded_processes'), lambda stranded: stranded >= 3 * count)
-        self.wait_until(self.stranded, lambda stranded: stranded == count)
+        self.strand('GET /gate', count, self.stranded)
         self.wait_until(lambda: self.ask('GET /live')[0], lambda status: status == 503)
         self.assertEqual(self.metric('engset_needs_restart'), 0)
         self.expect('DELETE /gate', 204)
         self.wait_until(self.stranded, lambda stranded: stranded == 0)
-        self.assertGreaterEqual(self.metric('engset_stranded_processes'), 2 * count)
+        self.assertGreaterEqual(self.all_stranded(), blocked)
         self.check_recovery()
 
 
