@@ -185,10 +185,29 @@ REAL_STORY(a_server_that_checks_its_clients_needs_an_authority_and_learns_their_
     EXPECT(server.error == ES_EAUTH && strstr(server.detail, "has no certificate"));
 }
 
+REAL_STORY(a_server_that_names_an_authority_checks_its_clients_unless_it_says_otherwise, 1, "")
+{
+    const int64_t known = client_with(
+        (es_tls_options){.certificate_file = in_folder("client.pem"), .key_file = in_folder("client.key")});
+    for (int is_directory = 0; is_directory < 2; is_directory++) {
+        es_tls_options rules = {.ca_file = is_directory ? NULL : in_folder("ca.pem"),
+                                .ca_directory = is_directory ? folder : NULL};
+        const int64_t checking = server_with("server", rules);
+        rules.verify = ES_TLS_VERIFY_NONE;
+        const int64_t trusting = server_with("server", rules);
+        shake(checking, a_client(), "localhost", NULL);
+        EXPECT(server.error == ES_EAUTH);
+        shake(checking, known, "localhost", NULL);
+        EXPECT(server.error == ES_OK && server.info.is_verified);
+        shake(trusting, a_client(), "localhost", NULL);
+        EXPECT(server.error == ES_OK);
+    }
+}
+
 REAL_STORY(what_a_connection_does_not_have_is_empty_in_its_information, 1, "")
 {
     es_tls_info info = {.expires_s = 0};
-    int64_t context = server_with("server", (es_tls_options){.ca_file = in_folder("ca.pem"), .alpn = "h2"});
+    int64_t context = server_with("server", (es_tls_options){.alpn = "h2"});
     EXPECT(shake(context, a_client(), "localhost", NULL) == ES_OK && server.error == ES_OK);
     EXPECT(!server.info.subject[0] && !server.info.issuer[0] && !server.info.alpn[0]);
     EXPECT(!server.info.is_verified && server.info.expires_s == 0);
