@@ -80,13 +80,13 @@ static bool settings_take_map(struct settings *s, es_term map, bool is_encrypted
     return taken == (size_t)es_map_size(map);
 }
 
-static es_err settings_read(struct settings *s, const es_listener_spec *spec)
+static es_err settings_read(struct settings *s, const es_listener_spec *spec, const char *reader)
 {
     const es_atom application = es_application_of(es_self());
     es_term value;
     if (!application.w)
         return es_last_error() == ES_ENOMEM ? ES_ENOMEM : ES_OK;
-    es_err error = esi_setting_find("this listener does", es_atom_text(application), spec->setting, &value);
+    es_err error = esi_setting_find(reader, es_atom_text(application), spec->setting, &value);
     if (error != ES_OK)
         return error == ES_ENOTFOUND ? ES_OK : error;
     if (es_is_map(value) ? !settings_take_map(s, value, spec->tls) : !settings_take_address(s, value))
@@ -99,12 +99,18 @@ static es_err settings_read(struct settings *s, const es_listener_spec *spec)
     return error;
 }
 
-static es_err settings_init(struct settings *s, const es_listener_spec *spec)
+/* `reader` is as for esi_setting_find(). */
+static es_err settings_init_for(struct settings *s, const es_listener_spec *spec, const char *reader)
 {
     *s = (struct settings){.address = spec->address, .port = -1};
     if (spec->tls)
         s->tls = spec->tls->options;
-    return spec->setting ? settings_read(s, spec) : ES_OK;
+    return spec->setting ? settings_read(s, spec, reader) : ES_OK;
+}
+
+static es_err settings_init(struct settings *s, const es_listener_spec *spec)
+{
+    return settings_init_for(s, spec, "this listener does");
 }
 
 static uint64_t settings_hash_tls(const es_tls_options *tls)
@@ -124,7 +130,7 @@ static uint64_t settings_hash_tls(const es_tls_options *tls)
 static uint64_t settings_hash_files(const es_tls_options *tls)
 {
     const char *const paths[] = {tls->ca_file, tls->certificate_file, tls->key_file};
-    uint64_t hash = 0;
+    uint64_t hash = 1; /* 0 stands for no hash */
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         struct stat about;
         if (!paths[i] || stat(paths[i], &about) != 0 || !S_ISREG(about.st_mode))
@@ -134,6 +140,18 @@ static uint64_t settings_hash_files(const es_tls_options *tls)
         hash = esi_fnv_add(hash, facts, sizeof facts);
     }
     return hash;
+}
+
+/* To open a named pipe again, the listener would wait for a writer. */
+static bool settings_have_pipe(const es_tls_options *tls)
+{
+    const char *const paths[] = {tls->ca_file, tls->certificate_file, tls->key_file};
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        struct stat about;
+        if (paths[i] && stat(paths[i], &about) == 0 && S_ISFIFO(about.st_mode))
+            return true;
+    }
+    return false;
 }
 
 /* NULL: the address has no port. */
@@ -446,6 +464,31 @@ es_err esi_listener_socket_renew(const es_behaviour *listener, struct esi_listen
     struct settings s;
     const es_err error = settings_init(&s, listener->calls);
     return error == ES_OK ? socket_renew_tls(socket, listener->calls, &s.tls) : error;
+}
+
+/* A file that is being written may be valid, and yet lack the rest of its chain or some authorities. So the files must be
+ * the same at two polls. */
+bool esi_listener_socket_poll_files(const es_behaviour *listener, struct esi_listener_socket *socket)
+{
+    const es_listener_spec *spec = listener->calls;
+    struct settings s;
+    esi_assert(spec->tls);
+    if (settings_init_for(&s, spec, NULL) != ES_OK)
+        return false;
+    const uint64_t hash = settings_hash_files(&s.tls);
+    const bool is_settled = hash == socket->polled_hash;
+    socket->polled_hash = hash;
+    if (hash == socket->files_hash || !is_settled || settings_have_pipe(&s.tls))
+        return false;
+    if (socket_renew_tls(socket, spec, &s.tls) == ES_OK) {
+        ESI_SAY(ESI_LOG_NOTICE, "listener %s has read its changed TLS files", listener->name);
+        return true;
+    }
+    if (hash != socket->rejected_hash)
+        ESI_SAY(ESI_LOG_WARNING, "listener %s keeps its old certificate: %s", listener->name,
+                es_last_detail());
+    socket->rejected_hash = hash;
+    return false;
 }
 
 /* ---- another version ---- */

@@ -21,6 +21,8 @@ struct esi_listener_socket {
     int64_t tls_context;
     uint64_t tls_hash;       /* of the options of that context */
     uint64_t files_hash;     /* of the identity, size and time of its files, before they were read */
+    uint64_t polled_hash;    /* the same at the last poll */
+    uint64_t rejected_hash;  /* the same when a poll has last logged an error */
     int64_t max_connections; /* of the setting; 0: it has none */
     char name[32];           /* for es_release_pass_fd(), and its tag in the store; "": it has none */
 };
@@ -38,6 +40,10 @@ bool esi_listener_socket_has_new_files(const es_behaviour *listener,
 
 /* Reads the TLS files again. The errors are those of es_listener_reload(). */
 es_err esi_listener_socket_renew(const es_behaviour *listener, struct esi_listener_socket *socket);
+
+/* Reads the TLS files again if they were replaced, and have not changed since the last call. True: it has. An error is
+ * logged, and the next call tries again. */
+bool esi_listener_socket_poll_files(const es_behaviour *listener, struct esi_listener_socket *socket);
 
 /* What a description and its setting amount to. */
 struct esi_listener_config {

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "certificates.h"
 #include "listener/listener.h"
+#include "listener/socket.h"
 
 ES_ATOMS(door);
 
@@ -190,6 +191,91 @@ REAL_STORY(a_reload_with_a_wrong_key_names_it_and_keeps_the_old_certificate, 1, 
     EXPECT_INT(es_listener_reload(listener), ES_EOS);
     EXPECT(strstr(es_last_detail(), "live.key") != NULL);
     visit(dial(listener), "localhost");
+}
+
+/* ---- without a command ---- */
+
+static _Atomic int renewal_count, rejection_count;
+
+static void count_renewals(int level, const char *line, size_t length)
+{
+    (void)level;
+    if (memmem(line, length, "changed TLS files", strlen("changed TLS files")))
+        renewal_count++;
+    if (memmem(line, length, "keeps its old certificate", strlen("keeps its old certificate")))
+        rejection_count++;
+}
+
+static void await_count(const _Atomic int *count)
+{
+    const int64_t deadline_ns = es_deadline_in_ms(PATIENCE_MS);
+    while (*count == 0 && es_now_ns() < deadline_ns)
+        es_sleep(10);
+    EXPECT_INT(*count, 1);
+}
+
+REAL_STORY(a_listener_takes_renewed_files_by_itself, 1, "")
+{
+    renewal_count = 0;
+    install("server.pem", "server.key");
+    const es_pid listener = es_start(&renewed, 0);
+    es_tls *old = visit(dial(listener), "localhost");
+    esi_log_set_sink(count_renewals);
+    install("elsewhere.pem", "elsewhere.key");
+    await_count(&renewal_count);
+    esi_log_set_sink(NULL);
+    visit(dial(listener), "elsewhere.example");
+    expect_answer(old);
+}
+
+/* The test polls in place of a listener, so that no time passes. */
+static struct esi_listener_socket *polled_open(void)
+{
+    struct esi_listener_socket *socket = es_alloc(sizeof *socket);
+    install("server.pem", "server.key");
+    EXPECT_INT(esi_listener_socket_open(&renewed, socket), ES_OK);
+    return socket;
+}
+
+static int poll_files(struct esi_listener_socket *socket, int times)
+{
+    int read_count = 0;
+    for (int i = 0; i < times; i++)
+        read_count += esi_listener_socket_poll_files(&renewed, socket);
+    return read_count;
+}
+
+REAL_STORY(files_are_read_once_after_they_have_stopped_changing, 1, "")
+{
+    struct esi_listener_socket *socket = polled_open();
+    EXPECT_INT(poll_files(socket, 3), 0);
+    install("client.pem", "client.key");
+    EXPECT_INT(poll_files(socket, 1), 0);
+    install("elsewhere.pem", "elsewhere.key");
+    EXPECT_INT(poll_files(socket, 1), 0);
+    EXPECT_INT(poll_files(socket, 1), 1);
+    EXPECT_INT(poll_files(socket, 3), 0);
+}
+
+REAL_STORY(half_a_pair_is_logged_once_and_the_whole_pair_is_then_taken, 1, "")
+{
+    struct esi_listener_socket *socket = polled_open();
+    rejection_count = 0;
+    esi_log_set_sink(count_renewals);
+    install("elsewhere.pem", "server.key");
+    EXPECT_INT(poll_files(socket, 4), 0);
+    await_count(&rejection_count);
+    install("elsewhere.pem", "elsewhere.key");
+    EXPECT_INT(poll_files(socket, 2), 1);
+    esi_log_set_sink(NULL);
+}
+
+REAL_STORY(a_poll_does_not_wait_for_a_key_from_a_pipe, 1, "")
+{
+    struct esi_listener_socket *socket = polled_open();
+    EXPECT_INT(unlink("live.key"), 0);
+    EXPECT_INT(mkfifo("live.key", 0600), 0);
+    EXPECT_INT(poll_files(socket, 2), 0);
 }
 
 static int enter_folder(void **state)
