@@ -30,14 +30,36 @@ ES_ATOMS(tester, inner, isolated);
 #define HAS_MEMORY_LIMIT (!ESI_ASAN && !ESI_TSAN)
 enum { MEMORY_BYTES = 256 << 20 };
 
-/* The children find these in the environment, and work in the test's folder. */
-#define NODE_PID "CONFINED_NODE_PID"
-#define PREPARE  "CONFINED_PREPARE" /* words for child_prepare() */
+/* The children work in the test's folder, and read this from a file there before they are confined. */
+#define BRIEFING_FILE "briefing"
+static struct briefing {
+    pid_t node_pid;
+    uid_t user;
+    char words[64]; /* for child_prepare() */
+} briefing;
 
 static pid_t node_pid(void)
 {
-    const char *text = getenv(NODE_PID);
-    return text ? (pid_t)strtol(text, NULL, 10) : getpid();
+    return briefing.node_pid ?: getpid();
+}
+
+static void briefing_write(const char *words)
+{
+    struct briefing next = {.node_pid = getpid(), .user = getuid()};
+    snprintf(next.words, sizeof next.words, "%s", words);
+    const int fd = open(BRIEFING_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    EXPECT(write(fd, &next, sizeof next) == sizeof next);
+    close(fd);
+}
+
+static bool briefing_read(void)
+{
+    const int fd = open(BRIEFING_FILE, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    const ssize_t size = read(fd, &briefing, sizeof briefing);
+    close(fd);
+    return size == sizeof briefing;
 }
 
 static bool opens(const char *path, int flags)
@@ -125,9 +147,9 @@ static bool has_own_etc;
 
 __attribute__((constructor)) static void child_prepare(void)
 {
-    const char *words = getenv(PREPARE);
+    const char *words = briefing.words;
     pthread_t thread;
-    if (!words)
+    if (!briefing_read())
         return;
     if (strstr(words, "etc"))
         has_own_etc = make_etc();
@@ -239,7 +261,12 @@ ATTEMPT(use_devices, opens("/dev/null", O_WRONLY | O_CREAT | O_TRUNC) && opens("
 ATTEMPT(signal_itself, kill(getpid(), 0) == 0 && raise(SIGWINCH) == 0)
 ATTEMPT(print_line, puts("a line of the child") >= 0 && fflush(stdout) == 0)
 ATTEMPT(sleep_a_little, (es_sleep(1), usleep(1) == 0 || errno == EINTR))
-ATTEMPT(be_the_same_user, getenv(NODE_PID) && getuid() == (uid_t)strtol(getenv("CONFINED_UID"), NULL, 10))
+ATTEMPT(be_the_same_user, briefing.node_pid != 0 && getuid() == briefing.user)
+ATTEMPT(read_setting, getenv("SHOP_DATABASE") != NULL)
+ATTEMPT(read_variable_with_our_prefix, getenv("ES_PASSWORD") != NULL)
+ATTEMPT(read_variable_with_a_longer_name, getenv("TZ_TOKEN") != NULL)
+ATTEMPT(read_time_zone, getenv("TZ") != NULL)
+ATTEMPT(read_runtime_option, getenv("ES_SPARE_THREADS") != NULL)
 ATTEMPT(find_only_own_names, es_pid_equal(es_whereis(tester), es_self()) && es_pid_is_none(es_whereis(go)))
 
 /* ---- the child ---- */
@@ -274,7 +301,7 @@ static bool succeeds(bool (*attempt)(void))
 
 static es_pid tester_start(const es_behaviour *supervisor, const char *preparation)
 {
-    setenv(PREPARE, preparation, 1);
+    briefing_write(preparation);
     const es_pid top = es_start(supervisor, es_nil());
     if (!EXPECT(!es_pid_is_none(top)))
         print_message("%s\n", es_last_detail());
@@ -351,6 +378,13 @@ REAL_STORY(a_confined_child_neither_reads_nor_changes_the_files_of_its_user, 1, 
                                 TRY(change_time), TRY(make_file), TRY(make_link), TRY(remove_file)));
 }
 
+REAL_STORY(a_confined_child_gets_only_the_listed_variables, 1, "")
+{
+    expect_refused("", ATTEMPTS(TRY(read_setting), TRY(read_variable_with_our_prefix),
+                                TRY(read_variable_with_a_longer_name)));
+    expect_all(&of_confined, "", ATTEMPTS(TRY(read_time_zone), TRY(read_runtime_option)), true);
+}
+
 REAL_STORY(a_confined_child_neither_signals_nor_limits_the_node, 1, "")
 {
     expect_refused("", ATTEMPTS(TRY(signal_node), TRY(signal_node_by_owner), TRY(signal_node_by_socket),
@@ -409,7 +443,7 @@ REAL_STORY(a_child_that_cannot_be_confined_does_not_start_and_gives_the_cause, 1
         es_pid top;
         es_term reason = es_none();
         char text[512], cause[32];
-        setenv(PREPARE, missing[i], 1);
+        briefing_write(missing[i]);
         EXPECT(es_try_start(NULL, &of_confined, es_nil(), &top, &reason) == ES_ECLOSED);
         es_print(text, sizeof text, reason);
         snprintf(cause, sizeof cause, "%s is refused", missing[i] + 3);
@@ -436,7 +470,7 @@ REAL_STORY(a_child_starts_although_an_old_connection_has_its_name, 1, "")
 /* An argument selects the tests by a pattern. */
 int main(int count, char **arguments)
 {
-    char folder[] = "/tmp/engset-confined-XXXXXX", number[16];
+    char folder[] = "/tmp/engset-confined-XXXXXX";
     if (count > 1) {
         setenv("ES_TEST_ONLY", arguments[1], 1);
     } else if (syscall(SYS_landlock_create_ruleset, NULL, 0, 1 /* the version */) < 1) {
@@ -445,10 +479,11 @@ int main(int count, char **arguments)
     }
     if (!mkdtemp(folder) || chdir(folder) != 0)
         return 1;
-    snprintf(number, sizeof number, "%d", getpid());
-    setenv(NODE_PID, number, 1);
-    snprintf(number, sizeof number, "%u", getuid());
-    setenv("CONFINED_UID", number, 1);
+    setenv("SHOP_DATABASE", "postgresql://shop:swordfish@127.0.0.1/shop", 1);
+    setenv("ES_PASSWORD", "swordfish", 1);
+    setenv("TZ_TOKEN", "swordfish", 1);
+    setenv("TZ", "UTC", 1);
+    setenv("ES_SPARE_THREADS", "256", 1);
     const int failures = run_all_tests(NULL, NULL);
     return remove_all(folder) == 0 ? failures : 1;
 }
