@@ -3,6 +3,7 @@
 #include "as_written.h"
 #include "case.h"
 #include <engset/mark.h>
+#include "base/log.h"
 #include "proc/fault/leaf.h"
 #include "proc/fault/module_kind.h"
 
@@ -55,17 +56,36 @@ TEST(test_a_mark_that_goes_takes_the_trust_with_it)
     assert_int_equal(esi_module_kind_of((uintptr_t)&start), ESI_MODULE_MARKED);
 }
 
-TEST(test_strict_refuses_modules_without_the_flags)
+static int warning_count;
+
+static void count_warnings(int level, const char *line, size_t length)
+{
+    if (level == ESI_LOG_WARNING && memmem(line, length, "engset.pc", strlen("engset.pc")))
+        warning_count++;
+}
+
+TEST(test_a_module_without_the_flags_that_comes_after_the_start_gets_one_warning)
+{
+    esi_log_set_sink(count_warnings);
+    esi_module_mark((void *)(uintptr_t)&start, 0);
+    esi_module_mark((void *)(uintptr_t)&start, 0);
+    esi_module_unmark((void *)(uintptr_t)&start);
+    esi_module_mark((void *)(uintptr_t)&start, ESI_MARK_FLAGS);
+    esi_log_set_sink(NULL);
+    assert_int_equal(warning_count, 1);
+}
+
+TEST(test_a_module_without_the_flags_fails_the_start)
 {
     stop(state);
     esi_module_mark((void *)(uintptr_t)&start, 0);
-    setenv("ES_STRICT", "1", 1);
+    assert_true(esi_module_kinds_have_flagless());
     assert_int_equal(esi_module_kinds_start(), ES_EINVAL);
-    unsetenv("ES_STRICT");
     esi_module_kinds_stop();
-    assert_int_equal(esi_module_kinds_start(), ES_OK);
     esi_module_unmark((void *)(uintptr_t)&start);
     esi_module_mark((void *)(uintptr_t)&start, ESI_MARK_FLAGS);
+    assert_false(esi_module_kinds_have_flagless());
+    assert_int_equal(esi_module_kinds_start(), ES_OK);
     esi_leaves_start();
 }
 

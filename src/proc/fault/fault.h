@@ -49,8 +49,8 @@ struct esi_fault {
 };
 
 /* Installs the handlers and finds modules and leaf functions. On an error nothing is installed. ES_EINVAL:
- * ES_STRICT=1 is set and a module was compiled without the flags, or ES_CONTAIN_AUDITED is invalid (stderr
- * says which). ES_ENOMEM: no memory. Before processes run. */
+ * a module was compiled without the flags of engset.pc, or ES_CONTAIN_AUDITED is invalid (stderr says
+ * which). ES_ENOMEM: no memory. Before processes run. */
 ES_CHECKED es_err esi_fault_start(void);
 
 /* Restores the earlier handlers. If a stranded thread remains, the kill signal is ignored from then on

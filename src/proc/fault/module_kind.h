@@ -27,9 +27,17 @@ enum esi_module_kind {
 };
 
 /* Builds the table, and logs one line for each marked module that was compiled without the flags of
- * engset.pc. ES_EINVAL: there is such a module and ES_STRICT=1 is set. ES_ENOMEM: no memory. Call from: a
- * thread that is no process. */
+ * engset.pc. ES_EINVAL: there is such a module. ES_ENOMEM: no memory. Call from: a thread that is no
+ * process. */
 ES_CHECKED es_err esi_module_kinds_start(void);
+
+/* Is such a module loaded? Any thread, also before a node starts. */
+bool esi_module_kinds_have_flagless(void);
+
+/* Follows the name of such a module in a message. */
+#define ESI_FLAGLESS                                                                                    \
+    "has code compiled without the flags of engset.pc, so a large local array could overwrite another " \
+    "process: compile it again, each file with $(pkg-config --cflags engset)"
 
 /* Builds the table again, if there is one and memory suffices. Any thread. */
 void esi_module_kinds_update(void);
