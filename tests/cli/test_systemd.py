@@ -91,6 +91,12 @@ class Service(test_new.Installed):
         self.restart()
         self.check_stop_lets_a_request_finish()
 
+    def test_no_other_user_can_read_the_database(self):
+        self.install()
+        self.machine.run('systemctl start shop')
+        self.soon(lambda: 'shop.db' in self.machine.run('ls /var/lib/shop'))
+        self.assertEqual(self.machine.run('stat --format %a /var/lib/shop'), '700')
+
     def test_a_stop_needs_no_gnu_tail(self):
         """BusyBox's tail rejects --pid. If ExecStop= returns early, systemd sends a second SIGTERM."""
         self.install()
