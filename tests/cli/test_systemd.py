@@ -157,7 +157,7 @@ class Service(test_new.Installed):
         for value, status in (0, 1), (1000, 0):
             self.machine.run(f"echo '#{{shop => #{{client_ms => {value}}}}}' >/etc/shop.config")
             self.machine.run('systemctl reload shop', status=status)
-        for line in 'shop.client_ms must be an integer', 'the setting client_ms changes', 'shop.request_ms: it comes from the environment':
+        for line in 'shop.client_ms must be an integer', 'the setting client_ms is new', 'shop.request_ms: it comes from the environment':
             self.soon(lambda: line in self.journal())
         self.assertEqual((self.show('SubState'), self.show('NRestarts')), ('running', '0'))
 
