@@ -1,4 +1,4 @@
-/* proxy.c - reads X-Forwarded-For and X-Forwarded-Proto.
+/* proxy.c - reads X-Forwarded-For, X-Forwarded-Proto, and the scheme in Forwarded.
  *
  * Each proxy appends its own peer to what that has sent. So the client is the last address that is not trusted, and all
  * before it may be forged. Addresses of IPv4 are compared in their mapped form. */
@@ -128,6 +128,11 @@ static void hops_read(const char *proxies, es_bin list, es_address *client)
     }
 }
 
+static bool scheme_is_encrypted(es_bin scheme)
+{
+    return esi_http_is(scheme, "https") || esi_http_is(scheme, "wss");
+}
+
 void esi_http_proxy_resolve(const char *proxies, es_bin lines, es_address *peer, bool *is_encrypted)
 {
     es_address client = {.length = 0};
@@ -141,9 +146,38 @@ void esi_http_proxy_resolve(const char *proxies, es_bin lines, es_address *peer,
         while (value.size > 0) {
             const es_bin scheme = esi_http_trim(esi_http_split(&value, ','));
             if (scheme.size > 0)
-                *is_encrypted = esi_http_is(scheme, "https") || esi_http_is(scheme, "wss");
+                *is_encrypted = scheme_is_encrypted(scheme);
         }
     }
     if (client.length > 0)
         *peer = client;
+}
+
+/* Returns the scheme in an element of Forwarded, as in for=192.0.2.1;proto="https" (RFC 7239, 5.4). */
+static es_bin element_find_scheme(es_bin element)
+{
+    while (element.size > 0) {
+        es_bin value = esi_http_trim(esi_http_split(&element, ';'));
+        const es_bin name = esi_http_split(&value, '=');
+        if (!esi_http_is(name, "proto"))
+            continue;
+        const bool is_quoted = value.size >= 2 && value.data[0] == '"';
+        return is_quoted ? es_bytes(value.data + 1, value.size - 2) : value;
+    }
+    return element;
+}
+
+bool esi_http_proxy_claims_tls(es_bin lines)
+{
+    for (es_bin name, list; esi_http_next_header(&lines, &name, &list);) {
+        const bool is_standard = esi_http_is(name, "Forwarded");
+        if (!is_standard && !esi_http_is(name, "X-Forwarded-Proto"))
+            continue;
+        while (list.size > 0) {
+            const es_bin element = esi_http_trim(esi_http_split(&list, ','));
+            if (scheme_is_encrypted(is_standard ? element_find_scheme(element) : element))
+                return true;
+        }
+    }
+    return false;
 }

@@ -1,5 +1,6 @@
 /* switch.c - checks a request for a WebSocket or for events, and asks the connection to become its server. */
 #include "http/frame.h"
+#include "http/proxy.h"
 #include "http/request.h"
 #include "listener/protocol.h"
 
@@ -28,7 +29,7 @@ static bool switch_lists_origin(const es_http *r, const char *origin)
 }
 
 /* A browser sends the cookies of this server also for the page of another one, but names that page's origin. Without
- * TLS a proxy in front may have it, so both schemes are the server's own.
+ * TLS a proxy in front may have it and not say so. Then both schemes are the server's own.
  *
  * Returns the word of .origins that allows the page. NULL: it needs none, or the request is rejected. */
 static const char *switch_check_origin(es_http *r)
@@ -42,7 +43,8 @@ static const char *switch_check_origin(es_http *r)
         return "*";
     if (switch_is_host(origin, "https://", ":443", host))
         return NULL;
-    if (!r->start.is_encrypted && switch_is_host(origin, "http://", ":80", host))
+    const bool has_tls = r->start.is_encrypted || esi_http_proxy_claims_tls(r->head.lines);
+    if (!has_tls && switch_is_host(origin, "http://", ":80", host))
         return NULL;
     /* A browser shows neither the status nor the text to its user. */
     es_log(

@@ -214,7 +214,8 @@ static void page_post(es_http *request)
     if (es_http_try_body(request, &body) == ES_OK)
         es_http_respond(request, 200, NULL, "");
 }
-ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .setting = "listen"}, ES_ROUTES({"POST /", page_post}));
+ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .setting = "listen"},
+        ES_ROUTES({"POST /", page_post}, {"GET /metrics", es_http_metrics}));
 ES_SQL(orders, .setting = "database");
 ES_SERVICE(single, ES_START(idler), .settings = "app");
 #define MORE                                                          \

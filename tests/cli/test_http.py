@@ -10,6 +10,7 @@ import os
 import pathlib
 import random
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -525,11 +526,11 @@ class Postgres(Service):
 
 
 class Prometheus(Service):
-    def fetch(self, port, path):
+    def fetch(self, port, path, **headers):
         """Returns the body; nothing while the server starts."""
         client = http.client.HTTPConnection('127.0.0.1', port, LIMIT_S)
         try:
-            client.request('GET', path)
+            client.request('GET', path, headers=headers)
             answer = client.getresponse()
             return answer.read() if answer.status == 200 else b''
         except ConnectionRefusedError:
@@ -537,32 +538,65 @@ class Prometheus(Service):
         finally:
             client.close()
 
+    def query(self, port, expression):
+        return json.loads(self.fetch(port, '/api/v1/query?query=' + urllib.parse.quote(expression)))['data']['result']
+
+    def follow_metrics_section(self):
+        """Returns the port of Prometheus."""
+        self.port, port = reserve_port(), reserve_port()
+        self.env |= {'WEB_SHOP_LISTEN': str(self.port), 'WEB_SHOP_REQUEST_MS': str(LONG_MS), 'GUARDED': '0', 'CFLAGS': '-g'}
+        section = (self.folder / 'README.md').read_text().split('## Let Prometheus scrape it')[1]
+        section = section.replace(':8080', f':{self.port}').replace(':9091', f':{port}')
+        service, job, clients = re.findall(r'^```\w+\n(.*?)^```', section, re.S | re.M)[:3]
+        (make_token, run), (curl, prometheus) = service.splitlines(), clients.splitlines()
+        self.shell(make_token)
+        self.start(f'sh -c {shlex.quote(run)}', lambda _: is_listening(self.port))
+        self.assertEqual(self.fetch(self.port, '/metrics'), b'')
+        self.assertIn('\nhttp_requests_total{status="401"} 1\n', self.shell(curl))
+        (self.folder / 'prometheus.yml').write_text(job)
+        self.start(prometheus + ' --log.level=error', lambda _: self.fetch(port, '/-/ready'))
+        return port
+
+    def test_prometheus_scrapes_each_template_as_its_readme_says(self):
+        ports, top = {}, self.home
+        for template in 'http', 'chat', 'entities':
+            self.home = top / template
+            self.home.mkdir()
+            self.make_project(f'web-shop --template {template}')
+            self.env['ERL_EPMD_PORT'] = str(reserve_port())  # the nodes have the same name
+            ports[template] = self.follow_metrics_section()
+        for template, port in ports.items():
+            series = soon(lambda port=port: self.query(port, 'http_requests_total{job="web_shop",status="401"}'), lambda: template)
+            self.assertEqual(series[0]['value'][1], '1', template)
+
     def test_prometheus_scrapes_the_service_with_the_installed_rules(self):
+        token = '007' * 6  # a variable is read as it is written
+        self.env['WEB_SHOP_METRICS_TOKEN'] = token
         self.serve()
         self.expect('GET /test/null', 500)
         for _ in range(3):
             self.expect('GET /nothing', 404)
-        text = self.fetch(self.port, '/metrics')
+        text = self.fetch(self.port, '/metrics', Authorization=f'Bearer {token}')
         self.assertIn(b'\nhttp_request_seconds_count 5\n', text)
         os_process.run('promtool', 'check', 'metrics', input=text, text=False)
 
-        job = {'job_name': 'shop', 'scrape_interval': '2s', 'static_configs': [{'targets': [f'127.0.0.1:{self.port}']}]}
+        job = {'job_name': 'shop', 'scrape_interval': '2s', 'authorization': {'credentials': token},
+               'static_configs': [{'targets': [f'127.0.0.1:{self.port}']}]}
         rules = next(pathlib.Path(test_new.ROOT.name).rglob('engset/alerts.yml'))
         (self.folder / 'prometheus.yml').write_text(json.dumps({'rule_files': [str(rules)], 'scrape_configs': [job]}))
         port = reserve_port()
         self.start(f'prometheus --config.file=prometheus.yml --storage.tsdb.path=series --web.listen-address=127.0.0.1:{port} '
                    '--log.level=error', lambda _: self.fetch(port, '/-/ready'))
-
-        def query(expression):
-            return json.loads(self.fetch(port, '/api/v1/query?query=' + urllib.parse.quote(expression)))['data']['result']
-        series = self.wait_until(lambda: query('http_requests_total{status!="200"}'), lambda found: len(found) == 3)
+        series = self.wait_until(lambda: self.query(port, 'http_requests_total{status!="200"}'), lambda found: len(found) == 3)
         self.assertEqual({one['metric']['status']: one['value'][1] for one in series}, {'201': '1', '404': '3', '500': '1'})
-        self.assertEqual(query('engset_crashes_total')[0]['value'][1], '1')
+        self.assertEqual(self.query(port, 'engset_crashes_total')[0]['value'][1], '1')
         self.assertIn(b'EngsetCallsTimeOut', self.fetch(port, '/api/v1/rules'))
 
 
 if __name__ == '__main__':
-    tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk'], 'Prometheus': ['prometheus', 'promtool']}[sys.argv[1].split('.')[0]]]
+    tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk'], 'Prometheus': ['prometheus', 'promtool', 'curl', 'openssl']}[sys.argv[1].split('.')[0]]]
+    if sys.argv[1].startswith('Prometheus'):
+        LIBRARIES.append('libcurl')  # for the template entities
     missing = [tool for tool in tools if not shutil.which(tool)]
     missing = missing or [name for name in LIBRARIES if os_process.run('pkg-config', '--exists', name, status=None).returncode]
     if sys.argv[1].startswith('Postgres') and not postgres.INITDB:

@@ -290,11 +290,25 @@ class Library(Case):
         self.flags = '-DHAS_LIBRARIES', *flags, *(f'-Wl,-rpath,{flag[2:]}' for flag in flags if flag.startswith('-L'))
         self.build(1, SOURCE, *self.flags)
 
-    def post(self):
+    def request(self, *arguments, **options):
         connection = http.client.HTTPConnection('127.0.0.1', int(re.search(r'listener web.*127.0.0.1:(\d+)', self.log())[1]), PATIENCE_S)
         self.addCleanup(connection.close)
-        connection.request('POST', '/', 'four')
+        connection.request(*arguments, **options)
         return connection.getresponse().status
+
+    def post(self):
+        return self.request('POST', '/', 'four')
+
+    def test_the_token_of_the_metrics_is_added_replaced_and_removed(self):
+        tokens = 'a' * 16, 'b' * 16
+        self.begin('nodes => []')
+        for token in None, *tokens, None:
+            said = self.reload(f'nodes => [], metrics_token => "{token}"' if token else 'nodes => []')
+            self.assertNotIn('restart', said)
+            statuses = [self.request('GET', '/metrics', headers={'Authorization': f'Bearer {given}'}) for given in tokens]
+            self.assertEqual(statuses, [200 if given == token else 401 for given in tokens])
+            self.assertNotRegex(said + self.log(), '|'.join(tokens))
+        self.soon(lambda: self.log().count('set app.metrics_token') == 2)
 
     def test_a_key_of_a_listener_a_database_or_a_service_needs_a_restart(self):
         self.begin('nodes => [], limit => 5')

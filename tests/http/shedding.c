@@ -101,8 +101,7 @@ static void cleanup(es_http *request)
     .listener = {.address = "127.0.0.1:0"}, .before = before, .after = after, .cleanup = cleanup,    \
     ES_ROUTES({"GET /backend/{rest...}", backend_get}, {"GET /other", backend_get},                  \
               {"GET /queue", mixed_get}, {"GET /endless", endless_get}, {"GET /live", es_http_live}, \
-              {"GET /metrics", es_http_metrics}, {"GET /numbered", numbered_get},                    \
-              {"GET /punctual", punctual_get}, {"GET /begun", begun_get})
+              {"GET /numbered", numbered_get}, {"GET /punctual", punctual_get}, {"GET /begun", begun_get})
 ES_HTTP(web, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
 ES_HTTP(twin, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
 ES_HTTP(plain, SITE, .request_ms = LIMIT_MS);
@@ -367,9 +366,6 @@ SIMULATED_STORY(a_metric_names_the_route_and_where_its_handlers_wait, "")
     open_breaker(GET("/backend/"));
     EXPECT(strstr(es_metrics_text(),
                   "http_shed_requests_total{route=\"GET /backend/{rest...}\",waits_in=\"backend_get\"} "));
-    const char *response = ask_briefly(GET("/metrics"));
-    EXPECT(strstr(response, "\r\nContent-Type: text/plain; version=0.0.4"));
-    EXPECT(strstr(response, "# HELP "));
     end();
 }
 

@@ -58,6 +58,7 @@ class WebSockets(SiteCase):
             HANDSHAKE + 'Origin: http://A\r\n': 101, HANDSHAKE + 'Origin: https://friend.example\r\n': 101,
             HANDSHAKE + 'Origin: http://a:81\r\n': 403, HANDSHAKE + 'Origin: http://a.example\r\n': 403, HANDSHAKE + 'Origin: null\r\n': 403,
             HANDSHAKE + 'Origin: https://friend.example.org\r\n': 403, HANDSHAKE + 'Origin:\r\n': 403, HANDSHAKE + 'X-Stranger: 1\r\n': 401,
+            HANDSHAKE + 'Origin: http://a\r\nForwarded: proto=https\r\n': 403, HANDSHAKE + 'Origin: https://a\r\nForwarded: proto=https\r\n': 101,
             'Host: a\r\n': 426, HANDSHAKE.replace('13', '8'): 426, HANDSHAKE.replace('dGhl', ''): 400,
             HANDSHAKE + 'Transfer-Encoding: chunked\r\n': 400,
         }.items():

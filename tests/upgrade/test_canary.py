@@ -283,7 +283,8 @@ class Http(Template, Node):
         return response.headers['Version'] if response.status == 200 else response.status
 
     def test_a_cookie_or_a_header_keeps_a_user_on_one_version(self):
-        self.launch()
+        token = 'a' * 16
+        self.launch('--set', f'app.metrics_token={token}')
         client, earlier = self.kept(), set()
         for share, option, name, form in (30, 'cookie', 'Cookie', 'a=%d; user=%d'), (60, 'header', 'User', '%.0s%d'):
             with self.step(share, f'--sticky-{option}', 'user'):
@@ -294,7 +295,7 @@ class Http(Template, Node):
             self.assertLess(earlier, first)
             self.assertAlmostEqual(len(first), share, delta=15)
             earlier = first
-        self.use(client, '/metrics')
+        self.use(client, '/metrics', Authorization=f'Bearer {token}')
         self.assertIn('canary_calls_total{version="2",outcome="crash"} 120\n', self.body)
         self.assertIn('http_requests_total{status="500"} 120\n', self.body)
 

@@ -48,12 +48,12 @@ WEB = SERVICE | {
 }
 HTTP = WEB | {f'src/{name}': [f'http/{name}'] for name in ('api.c', 'api.h', 'application.c', 'routes.c')} | {
     'Makefile': ['common/project.mk', 'http/libraries.mk', 'common/include.mk', 'http/test.mk'],
-    'README.md': ['http/start.md', 'common/deploy.md', 'common/service.md'],
+    'README.md': ['http/start.md', 'http/metrics.md', 'common/deploy.md', 'common/service.md'],
     'test/test.c': ['http/test.c'],
 }
 CHAT = WEB | {f'src/{name}': [f'chat/{name}'] for name in ('application.c', 'chat.h', 'room.c', 'routes.c', 'session.c', 'socket.c')} | {
     'Makefile': ['common/project.mk', 'chat/libraries.mk', 'common/include.mk', 'chat/rules.mk', 'http/test.mk'],
-    'README.md': ['chat/start.md', 'common/deploy.md', 'common/service.md'],
+    'README.md': ['chat/start.md', 'http/metrics.md', 'common/deploy.md', 'common/service.md'],
     'cluster.sh': ['chat/cluster.sh'],
     'page/chat.css': ['chat/chat.css'],
     'page/chat.js': ['chat/chat.js'],
@@ -67,7 +67,7 @@ ENTITIES = WEB | {f'src/{name}': [f'entities/{name}']
     'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'entities/build.docker', 'common/image.docker',
                    'entities/image.docker', 'http/image.docker', 'common/start.docker'],
     'Makefile': ['common/project.mk', 'entities/libraries.mk', 'common/include.mk', 'entities/seeds.mk'],
-    'README.md': ['entities/start.md', 'common/deploy.md', 'common/service.md', 'entities/kubernetes.md'],
+    'README.md': ['entities/start.md', 'http/metrics.md', 'common/deploy.md', 'common/service.md', 'entities/kubernetes.md'],
     'kubernetes/manifests.yaml': ['entities/manifests.yaml'],
     'kubernetes/pod.sh': ['entities/pod.sh'],
     'test/test.c': ['entities/test.c'],

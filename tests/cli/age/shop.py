@@ -22,6 +22,7 @@ from test_new import LIMIT_S
 NAME = 'web_shop'
 FIRST_VERSION = 'v00000'
 LOG_END_BYTES = 3000
+METRICS_TOKEN = 'a' * 16
 ROUTES = '''{"GET /heap", heap_get}, {"POST /crash/{how}", crash_post},
     {"PUT /document/{bytes}", document_put}, {"GET /report", report_get}, {"POST /consumer", consumer_post}, {"POST /peak", peak_post},'''
 CHILD = '{.id = "counter", ES_START(counter, .name = "counter")}, '
@@ -49,7 +50,7 @@ class Shop(test_http.Service):
         return is_listening(self.port) and (self.folder / 'build/release/record').exists()
 
     def configure(self, number):
-        settings = f'listen => {self.port}, request_ms => {test_http.LONG_MS + number}'
+        settings = f'listen => {self.port}, request_ms => {test_http.LONG_MS + number}, metrics_token => "{METRICS_TOKEN}"'
         (self.folder / 'settings').write_text(f'#{{{NAME} => #{{{settings}}}}}.')
 
     def log(self):
@@ -104,7 +105,7 @@ class Shop(test_http.Service):
     def metrics(self):
         """Returns the value of each series."""
         with contextlib.closing(self.connect()) as connection:
-            connection.request('GET', '/metrics')
+            connection.request('GET', '/metrics', headers={'Authorization': f'Bearer {METRICS_TOKEN}'})
             text = connection.getresponse().read().decode()
         return {series: float(value) for series, value in re.findall(r'^(\w.*) (\S+)$', text, re.M)}
 
