@@ -28,6 +28,8 @@ CASE(code_without_the_flags_does_not_start_and_is_told_the_remedy, 1, "")
         assert_int_equal(error_count, attempt);
     }
     assert_false(has_run);
+    assert_int_equal(es_node_start(NULL), ES_EINVAL);
+    assert_non_null(strstr(es_last_detail(), "$(pkg-config --cflags engset)"));
     esi_log_set_sink(NULL);
 }
 

@@ -113,6 +113,18 @@ class LibraryUpdate(Node):
         self.start()
         self.assertRegex(self.engset('upgrade', 'app', '2', status=1), 'version 2: app.so needs Engset 99.0, and this node has .*--restart')
 
+    def test_a_version_with_one_file_that_lacks_the_stack_flags_neither_starts_nor_upgrades(self):
+        (self.home / 'plain.c').write_text('#undef ES_CFLAGS\n#include <engset.h>\n')
+        self.put(1, loadable(1))
+        self.build(2, 'empty.c', str(self.home / 'plain.c'))
+        rejection = r'version 2: .*without the flags of engset\.pc.*compile it again.*pkg-config --cflags engset\)'
+        self.assertRegex(self.engset('run', 'app', '--version', 2, status=1), rejection)
+        self.start()
+        for options in [], ['--restart']:
+            self.assertRegex(self.engset('upgrade', 'app', 2, *options, status=1), rejection)
+        self.put(3, loadable(3))
+        self.assertIn('version 3 runs', self.engset('upgrade', 'app', 3))
+
     def test_a_program_that_is_newer_than_the_library_is_refused_by_name(self):
         done = subprocess.run([linked_with(SONAME)], capture_output=True, text=True)
         self.assertEqual(done.returncode, 1)

@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include "backtrace/origin.h"
 #include "platform/program.h"
+#include "proc/fault/module_kind.h"
 #include "proc/schedule/active_time.h"
 #include "supervise/application.h"
 
@@ -109,6 +110,9 @@ static es_err probe_try(const char *variable)
         error = objects.error;
     if (error == ES_OK)
         error = esi_probe_application(&loaded, version, &application);
+    if (error == ES_OK &&
+        esi_module_kinds_have_flagless()) /* the program has the flags, or no node would run */
+        error = es_fail(ES_EINVAL, "its module or a library " ESI_FLAGLESS);
     if (error == ES_OK && tasks && probe_count_tasks() == tasks) { /* a new thread would lose its code */
         esi_module_retire(&loaded);
         (void)esi_module_unload(&loaded.objects);
