@@ -15,6 +15,12 @@
 enum { PAUSE_MS = 20, PAUSES_MAX = ESI_LAST_MESSAGE_MS / PAUSE_MS, MESSAGE_BYTES = 2048 };
 
 static _Atomic(int) pauses; /* relaxed: a count that publishes nothing */
+static esi_last_copier *the_copier;
+
+void esi_last_set_copier(esi_last_copier *copier)
+{
+    the_copier = copier;
+}
 
 /* poll() alone is not enough: another writer may take the free space first. Other programs may share the open
  * file and its flags, so these change only for a moment, and only when the write will probably succeed. */
@@ -38,9 +44,17 @@ static ssize_t last_try_write(const char *bytes, size_t length)
     return written;
 }
 
-void esi_last_write(const char *bytes, size_t length)
+/* False: the time for all messages is used up. */
+static bool last_pause(void)
 {
-    const int saved_errno = errno;
+    if (atomic_fetch_add_explicit(&pauses, 1, memory_order_relaxed) >= PAUSES_MAX)
+        return false;
+    nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000L}, NULL);
+    return true;
+}
+
+static void last_write_stderr(const char *bytes, size_t length)
+{
     while (length > 0) {
         const ssize_t written = last_try_write(bytes, length);
         if (written > 0) {
@@ -49,9 +63,18 @@ void esi_last_write(const char *bytes, size_t length)
             continue;
         }
         const bool is_full = written < 0 && (errno == EAGAIN || errno == EINTR);
-        if (!is_full || atomic_fetch_add_explicit(&pauses, 1, memory_order_relaxed) >= PAUSES_MAX)
+        if (!is_full || !last_pause())
             break;
-        nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000L}, NULL);
+    }
+}
+
+void esi_last_write(const char *bytes, size_t length)
+{
+    const int saved_errno = errno;
+    last_write_stderr(bytes, length);
+    while (the_copier && !the_copier(bytes, length)) {
+        if (!last_pause())
+            break;
     }
     errno = saved_errno;
 }

@@ -5,9 +5,15 @@
 #ifndef BASE_LAST_MESSAGE_H
 #define BASE_LAST_MESSAGE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 enum { ESI_LAST_MESSAGE_MS = 700 };
+
+/* Sends a message to a second destination, without waiting. False: that is full, so try again. It must be
+ * async-signal-safe. Set it in a constructor. */
+typedef bool esi_last_copier(const char *bytes, size_t length);
+void esi_last_set_copier(esi_last_copier *copier);
 
 /* Writes the bytes. Async-signal-safe. Any thread. */
 void esi_last_write(const char *bytes, size_t length);

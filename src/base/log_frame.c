@@ -16,6 +16,11 @@ void esi_log_frames_begin(void)
     atomic_store_explicit(&has_frames, true, memory_order_relaxed);
 }
 
+bool esi_log_has_frames(void)
+{
+    return atomic_load_explicit(&has_frames, memory_order_relaxed);
+}
+
 bool esi_log_frame(struct esi_text *line, int kind)
 {
     if (!atomic_load_explicit(&has_frames, memory_order_relaxed))

@@ -10,6 +10,8 @@
 /* From now on esi_log_frame() makes frames. */
 void esi_log_frames_begin(void);
 
+bool esi_log_has_frames(void);
+
 /* Makes a frame of `line`, which has no line end; cuts it if the buffer is full. False: there are no frames,
  * and `line` is unchanged. */
 bool esi_log_frame(struct esi_text *line, int kind);

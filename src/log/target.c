@@ -43,15 +43,6 @@ int esi_journal_open(const char *path)
     return -1;
 }
 
-bool esi_journal_is_behind(int descriptor, const char *stream)
-{
-    struct stat at;
-    unsigned long long device, inode;
-    if (!stream || sscanf(stream, "%llu:%llu", &device, &inode) != 2 || fstat(descriptor, &at) != 0)
-        return false;
-    return device == (unsigned long long)at.st_dev && inode == (unsigned long long)at.st_ino;
-}
-
 /* ---------------------------------------------------------------- opening again, in the handler's reader */
 
 static void change_to(struct esi_log_handler *o, int descriptor)

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "base/log_dates.h"
 #include "base/log_frame.h"
 #include "log/identifier.h"
 

@@ -33,7 +33,7 @@ static int start(void **state)
 {
     (void)state;
     setenv("TZ", "UTC", 1);
-    unsetenv("ES_LOG");
+    setenv("ES_LOG", "text", 1);
     unsetenv("ES_LOG_LEVEL");
     esi_log_configure();
     esi_log_set_sink(keep_line);

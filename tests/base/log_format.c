@@ -2,9 +2,12 @@
  * reader. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/wait.h>
 #include <time.h>
+#include <unistd.h>
 #include "case.h"
 #include "base/log.h"
+#include "base/log_frame.h"
 
 #define NOON_NS UINT64_C(1790340067213456789) /* 2026-09-25 12:41:07 UTC */
 
@@ -34,7 +37,7 @@ static int start(void **state)
 {
     (void)state;
     set_zone("UTC");
-    unsetenv("ES_LOG");
+    setenv("ES_LOG", "text", 1);
     unsetenv("ES_LOG_LEVEL");
     esi_log_configure();
     esi_log_set_sink(keep_line);
@@ -274,6 +277,20 @@ TEST(test_a_dated_line_and_each_report_have_the_date_and_the_zone)
                                                 "  at              here\n"
                                                 "  time            2001-02-02T22:35:06.789-05:30\n"
                                                 "  decision        d");
+}
+
+TEST(test_the_reader_of_frames_adds_the_dates_itself)
+{
+    int status;
+    const pid_t child = fork(); /* frames cannot be switched off */
+    if (child == 0) {
+        setenv("ES_LOG", "dated", 1);
+        esi_log_configure();
+        esi_log_frames_begin();
+        _exit(esi_log_format_now() != ESI_LOG_TEXT);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
 }
 
 TEST(test_each_name_of_the_log_is_reserved_also_if_the_event_lacks_it)

@@ -1,9 +1,13 @@
 /* syslog.c - ES_LOG=syslog, with a socket of the test in place of /dev/log. */
 #include <engset.h>
+#include <poll.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
+#include "base/assert.h"
+#include "base/last_message.h"
 #include "case.h"
 #include "log/handler.h"
 #include "log/identifier.h"
@@ -18,6 +22,13 @@ static void daemon_start(void)
 {
     daemon_socket = socket(AF_UNIX, SOCK_DGRAM, 0);
     assert_int_equal(bind(daemon_socket, (struct sockaddr *)&address, sizeof address), 0);
+}
+
+static void daemon_start_stream(void)
+{
+    daemon_socket = socket(AF_UNIX, SOCK_STREAM, 0);
+    assert_int_equal(bind(daemon_socket, (struct sockaddr *)&address, sizeof address), 0);
+    assert_int_equal(listen(daemon_socket, 4), 0);
 }
 
 static void daemon_stop(void)
@@ -136,10 +147,9 @@ TEST(the_first_lost_event_is_explained_on_stderr)
     char text[400] = "", expected[400];
     assert_true(pread(capture, text, sizeof text - 1, 0) >= 0);
     close(capture);
-    snprintf(
-        expected, sizeof expected,
-        "engset: ES_LOG=syslog: events are lost until a syslog daemon reads the datagram socket %s: %s\n",
-        address.sun_path, strerror(ENOENT));
+    snprintf(expected, sizeof expected,
+             "engset: ES_LOG=syslog: events are lost until a syslog daemon reads the socket %s: %s\n",
+             address.sun_path, strerror(ENOENT));
     assert_string_equal(text, expected);
 }
 
@@ -157,22 +167,70 @@ TEST(events_without_a_daemon_are_counted_when_it_is_back)
     }
 }
 
-/* If each event waited for the daemon, the flush would time out. */
-TEST(events_for_a_full_socket_are_counted_when_it_has_space)
+/* The pause is longer than the socket's timeout, and the events are more than it can queue. */
+TEST(a_pause_of_the_daemon_loses_nothing)
 {
-    enum { EVENTS = 5000 };
-    char text[80];
-    int received = 0;
+    enum { EVENTS = 2000 };
+    char datagram[200];
     for (int i = 0; i < EVENTS; i++)
         es_log(ES_LOG_NOTICE, "burst");
-    while (daemon_receive()[0])
-        received++;
-    assert_in_range(received, 1, EVENTS - 1);
+    assert_int_equal(es_log_flush(700), ES_ETIMEOUT);
+    for (int i = 0; i < EVENTS; i++)
+        assert_true(recv(daemon_socket, datagram, sizeof datagram, 0) > 0);
     es_log(ES_LOG_NOTICE, "after");
-    snprintf(text, sizeof text, "%d events before this one could not be written and are lost",
-             EVENTS - received);
-    expect_datagram(28, text);
     expect_datagram(29, "after");
+}
+
+TEST(the_cause_of_a_fatal_error_is_sent_too)
+{
+    char expected[200];
+    const pid_t child = fork();
+    if (child == 0) {
+        setenv("ES_DUMP", "0", 1);
+        esi_panic("shop.c", 7, "no stock");
+    }
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    snprintf(expected, sizeof expected,
+             "<26>test_log_syslog[%d]: engset: broken invariant at shop.c:7: no stock", child);
+    assert_string_equal(daemon_receive(), expected);
+}
+
+TEST(a_last_message_goes_to_no_daemon_without_es_log_syslog)
+{
+    esi_log_set_format(ESI_LOG_TEXT);
+    esi_last_printf("engset: only for stderr\n");
+    assert_string_equal(daemon_receive(), "");
+}
+
+/* Accepts a connection, and expects that it has received exactly one message, which ends in `text`. */
+static void expect_connection(const char *text)
+{
+    char bytes[200];
+    assert_int_equal(es_log_flush(PATIENCE_MS), ES_OK);
+    assert_int_equal(poll(&(struct pollfd){.fd = daemon_socket, .events = POLLIN}, 1, 0), 1);
+    const int connection = accept(daemon_socket, NULL, NULL);
+    const ssize_t length = recv(connection, bytes, sizeof bytes, MSG_DONTWAIT);
+    close(connection);
+    assert_true(length > 0);
+    assert_int_equal(strnlen(bytes, (size_t)length), length - 1);
+    assert_int_equal(bytes[0], '<');
+    assert_string_equal(strstr(bytes, "]: ") + 3, text);
+}
+
+TEST(the_daemon_may_use_a_stream_and_close_it_and_change_back)
+{
+    daemon_stop();
+    daemon_start_stream();
+    es_log(ES_LOG_NOTICE, "one");
+    expect_connection("one");
+    es_log(ES_LOG_NOTICE, "two");
+    expect_connection("two");
+    esi_last_printf("engset: last\n");
+    expect_connection("engset: last");
+    daemon_stop();
+    daemon_start();
+    es_log(ES_LOG_NOTICE, "three");
+    expect_datagram(29, "three");
 }
 
 TEST(only_engset_run_takes_the_name_of_its_application)

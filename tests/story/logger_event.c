@@ -6,6 +6,7 @@
 #include <sys/un.h>
 #include "descriptors.h"
 #include "logger.h"
+#include "base/log_dates.h"
 #include "log/handler.h"
 
 ES_ATOMS(speaker, stuck);

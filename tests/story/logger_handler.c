@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include "logger.h"
+#include "base/log_dates.h"
 #include "log/handler.h"
 
 ES_ATOMS(boss, up, stuck);
@@ -149,6 +150,42 @@ TEST(test_it_is_known_whether_stderr_is_the_journals)
     assert_false(esi_journal_is_behind(STDOUT_FILENO, "1:1"));
     assert_false(esi_journal_is_behind(STDOUT_FILENO, "none"));
     assert_false(esi_journal_is_behind(STDOUT_FILENO, NULL));
+}
+
+/* ------------------------------------------------------------ dates */
+
+static bool file_gets_dates(void)
+{
+    open_file(ES_LOG_NOTICE, ES_LOG_TEXT);
+    es_log(ES_LOG_NOTICE, "a line");
+    const bool has_date = written()[strlen("2027-01-04")] == 'T';
+    close_file();
+    return has_date;
+}
+
+TEST(test_a_file_gets_dates_unless_es_log_is_text)
+{
+    unsetenv("ES_LOG");
+    assert_true(file_gets_dates());
+    setenv("ES_LOG", "text", 1);
+    assert_false(file_gets_dates());
+}
+
+TEST(test_the_stream_of_the_journal_gets_no_dates)
+{
+    struct stat at;
+    char stream[64];
+    const int descriptor = open("/", O_RDONLY | O_CLOEXEC);
+    assert_int_equal(fstat(descriptor, &at), 0);
+    snprintf(stream, sizeof stream, "%llu:%llu", (unsigned long long)at.st_dev,
+             (unsigned long long)at.st_ino);
+    unsetenv("ES_LOG");
+    setenv("JOURNAL_STREAM", stream, 1);
+    assert_false(esi_log_has_dates(descriptor));
+    unsetenv("JOURNAL_STREAM");
+    assert_true(esi_log_has_dates(descriptor));
+    setenv("ES_LOG", "text", 1);
+    close(descriptor);
 }
 
 /* ------------------------------------------------------------ a full disk */

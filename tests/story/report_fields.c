@@ -27,7 +27,7 @@ static void keep(const char *text, size_t length)
 static void play_reported(void (*body)(void))
 {
     unsetenv("ES_REPORTS");
-    unsetenv("ES_LOG");
+    setenv("ES_LOG", "text", 1);
     esi_report_configure();
     esi_report_set_sink(keep);
     reports = 0;

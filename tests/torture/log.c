@@ -74,7 +74,7 @@ static long told_dropped(void)
 }
 
 /* The pipe holds 64 KiB, and no thread reads it while the processes log. They must finish all the same. */
-CASE(a_flood_is_dropped_and_counted_and_no_process_waits_for_it, rounds(10000000), "RES-13")
+CASE(a_flood_for_a_stuck_reader_is_dropped_and_counted, rounds(10000000), "RES-13")
 {
     int ends[2];
     pthread_t reader;
@@ -164,7 +164,7 @@ int main(void)
 {
     es_log_remove_handler("default");
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_flood_is_dropped_and_counted_and_no_process_waits_for_it),
+        cmocka_unit_test(a_flood_for_a_stuck_reader_is_dropped_and_counted),
         cmocka_unit_test(test_handlers_come_and_go_while_others_speak),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
