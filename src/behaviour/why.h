@@ -8,4 +8,7 @@
  * from: any thread. */
 es_err esi_fail_why(es_err error, es_term why, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
+/* The same for a request to `server` or its reply, of which the detail shows only what the log may. */
+es_err esi_fail_message(es_err error, es_term server, es_term message, const char *text);
+
 #endif

@@ -210,10 +210,12 @@ LOGGED_STORY(a_crash_report_shows_the_input_of_the_callback)
 {
     say(connected(&lines), "a\ncrash\nb\n");
     EXPECT_GONE(server);
-    EXPECT(is_logged("while handling  {packet,<<\"crash\\n\">>}"));
+    EXPECT(is_logged(esi_node.is_sim ? "while handling  {packet,<<\"crash\\n\">>}"
+                                     : "while handling  {packet,<<6 bytes>>}"));
     say(connected(&counted), "1:a2!");
     EXPECT_GONE(server);
-    EXPECT(is_logged("while handling  {frame,<<\"2!\">>}"));
+    EXPECT(is_logged(esi_node.is_sim ? "while handling  {frame,<<\"2!\">>}"
+                                     : "while handling  {frame,<<2 bytes>>}"));
 }
 
 /* A turn handles 128 packets, and a read takes between 2 and 66 KiB. */

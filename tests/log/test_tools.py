@@ -144,7 +144,7 @@ class Journal(Case):
 
 class Text(Case):
     def test_no_tool_prints_an_unsafe_character(self):
-        self.start(shop(), AWKWARD, SPIN='1')
+        self.start(shop(), AWKWARD, SPIN='1', ES_LOG_LEVEL='debug')  # only then has a report the text of its message
         for words in ['ps'], ['inspect', self.chatter()['pid']], ['trace', '--max', '5'], ['crashes', '1'], ['doctor']:
             with self.subTest(words):
                 soon(lambda words=words: self.has_escaped(self.engset(*words).stdout))

@@ -96,6 +96,7 @@ struct esi_report_text *esi_report_text_begin(int level, const char *code, uint6
     d->level = level;
     d->code = code;
     d->audience = ESI_LOG_TO_ALL;
+    d->hides_strings = false;
     d->id = id;
     d->ns = esi_log_now_ns();
     d->name.w = 0;

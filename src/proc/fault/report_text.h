@@ -30,6 +30,7 @@ struct esi_report_text {
     char label[ESI_LOG_LABEL_BYTES], metadata[ESI_REPORT_TEXT_METADATA_BYTES];
     size_t metadata_size;
     enum esi_log_audience audience;
+    bool hides_strings; /* it shows only the size of a string: term/print.h */
     char heading_bytes[ESI_REPORT_TEXT_HEADING_BYTES];
     struct esi_text heading;
     int field_count;

@@ -14,4 +14,11 @@ static inline bool esi_is_sensitive(es_pid pid)
     return p && (atomic_load(&p->flags) & ESI_FLAG_SENSITIVE) && esi_process_is(p, pid.id);
 }
 
+/* Returns the atom `sensitive`, which stands for such a message in {undef, _} and {badmatch, _}. */
+es_term esi_sensitive_mark(void);
+
+/* Returns that atom if the caller or the local `server`, a pid or name, is sensitive. Otherwise it returns
+ * `message`, a request or reply between them. Any thread, outside the runtime. */
+es_term esi_sensitive_hide(es_term server, es_term message);
+
 #endif
