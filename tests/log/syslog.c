@@ -1,5 +1,6 @@
 /* syslog.c - ES_LOG=syslog, with a socket of the test in place of /dev/log. */
 #include <engset.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -179,6 +180,26 @@ TEST(a_pause_of_the_daemon_loses_nothing)
         assert_true(recv(daemon_socket, datagram, sizeof datagram, 0) > 0);
     es_log(ES_LOG_NOTICE, "after");
     expect_datagram(29, "after");
+}
+
+/* Such a thread writes in a simulated world, or if the handler's thread cannot be created. */
+TEST(another_thread_does_not_wait_for_a_full_socket)
+{
+    static struct esi_log_handler handler = {.told_of_path = true};
+    const struct esi_log_event event = {.level = ESI_LOG_ERROR, .message = "m", .message_length = 1};
+    while (esi_write_syslog(&handler, &event))
+        continue;
+    assert_int_equal(errno, EAGAIN);
+    close(handler.about.descriptor);
+}
+
+TEST(a_last_message_leaves_no_descriptor_open)
+{
+    const int lowest = dup(STDERR_FILENO);
+    close(lowest);
+    esi_last_printf("engset: last\n");
+    assert_int_equal(fcntl(lowest, F_GETFD), -1);
+    assert_non_null(strstr(daemon_receive(), "]: engset: last"));
 }
 
 TEST(the_cause_of_a_fatal_error_is_sent_too)
