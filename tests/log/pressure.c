@@ -167,6 +167,19 @@ REAL_STORY(a_process_waits_without_a_thread_and_can_be_killed, 1, "")
     EXPECT(pipe_close().dropped == 0);
 }
 
+REAL_STORY(the_holder_of_a_lock_is_not_switched_out, 1, "")
+{
+    es_info info;
+    pipe_open();
+    const es_pid holder = es_spawn(logs_under_a_lock);
+    await_full_ring();
+    EXPECT(es_process_info(holder, &info));
+    EXPECT(info.state != ES_STATE_WAITING);
+    may_read = true;
+    wait_for_end(holder);
+    pipe_close();
+}
+
 /* ---- handlers for which nobody waits ---- */
 
 REAL_STORY(a_stuck_reader_costs_a_pause_and_then_lines, 1, "RES-13")
