@@ -8,6 +8,7 @@
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/message.h"
+#include "proc/process/sensitive.h"
 
 /* ---- reading ---- */
 
@@ -63,7 +64,8 @@ static void keep_terms(const struct es_contract_field *results, unsigned count, 
 static bool is_unknown_request(es_term reason, es_term request)
 {
     return es_tuple_size(reason) == 2 && es_is(es_tuple_get(reason, 0), es_am_undef) &&
-           es_equal(es_tuple_get(reason, 1), request);
+           (es_equal(es_tuple_get(reason, 1), request) ||
+            es_equal(es_tuple_get(reason, 1), esi_sensitive_mark()));
 }
 
 es_err esi_interface_call(es_term to, es_term request, int64_t timeout_ms,
@@ -72,9 +74,9 @@ es_err esi_interface_call(es_term to, es_term request, int64_t timeout_ms,
     es_term answer = es_none();
     es_err error = esi_try_call(to, request, timeout_ms, &answer);
     if (error == ES_ECLOSED && is_unknown_request(answer, request))
-        error = esi_fail_why(ES_ENOTFOUND, request, "call: the server does not know the request");
+        error = esi_fail_message(ES_ENOTFOUND, to, request, "call: the server does not know the request");
     else if (error == ES_OK && read_answer(results, count, answer, out) != ES_OK)
-        error = esi_fail_why(ES_EPROTO, answer, "call: the reply does not match the interface");
+        error = esi_fail_message(ES_EPROTO, to, answer, "call: the reply does not match the interface");
     else if (error == ES_OK)
         keep_terms(results, count, out);
     es_drop(answer);

@@ -9,6 +9,7 @@
 #include "proc/call/route.h"
 #include "proc/mailbox/send.h"
 #include "proc/call/call.h"
+#include "term/print.h"
 
 ES_ATOMS(replace_state_with, no_debug, statistics);
 
@@ -132,7 +133,7 @@ static es_err wait_for_end(es_ref monitor, es_term wanted, int64_t timeout_ms)
         es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason))
             if (!es_equal(reason, wanted)) {
                 char text[96];
-                es_print(text, sizeof text, reason);
+                esi_print_reason(text, sizeof text, reason);
                 error = es_fail(ES_ECLOSED, "stop: it exited with %s", text);
             }
         es_after(timeout_ms) {

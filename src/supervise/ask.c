@@ -11,6 +11,7 @@
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/spec.h"
+#include "term/print.h"
 
 ES_ATOMS(process_limit);
 
@@ -55,7 +56,7 @@ static es_err ask_refused(es_term answer, bool may_be_fault, es_term *why)
     if (why)
         *why = esi_keep_reason(reason);
     char text[128];
-    es_print(text, sizeof text, reason);
+    esi_print_reason(text, sizeof text, reason);
     return es_fail(error, "supervisor: %s", text);
 }
 

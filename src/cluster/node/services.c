@@ -22,6 +22,7 @@
 #include "cluster/rpc/server.h"
 #include "proc/node/status.h"
 #include "proc/process/memory.h"
+#include "term/print.h"
 
 ES_ATOMS(ready, global_name_server, global_registrar, rex, user, node_discovery);
 
@@ -155,7 +156,7 @@ bool esi_services_note_end(es_pid pid, es_term reason)
     if (service == SERVICES)
         return false;
     pids[service] = ES_NO_PID;
-    es_print(text, sizeof text, reason);
+    esi_print_reason(text, sizeof text, reason);
     if (esi_node_is_up()) /* otherwise the program ends */
         es_log(ES_LOG_WARNING, "the process %s of %s has exited with %s; it is restarted%s",
                service_names[service < ACCEPTOR ? service : ACCEPTOR], esi_self()->name, text,

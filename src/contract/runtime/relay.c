@@ -42,6 +42,7 @@
 #include "proc/process/own.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
+#include "term/print.h"
 
 ES_ATOM(converse, "$converse");
 ES_ATOM(closed, "$closed");
@@ -345,7 +346,7 @@ static void *refused(es_err error, es_term answer)
 {
     char reason[200] = "";
     if (error == ES_OK || error == ES_ECLOSED) {
-        es_print(reason, sizeof reason, answer);
+        esi_print_reason(reason, sizeof reason, answer);
         es_drop(answer);
     }
     struct esi_process *self = esi_enter();

@@ -16,6 +16,7 @@
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 #include "term/compare.h"
+#include "term/print.h"
 
 ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh, internal, pending, drop, locate);
 
@@ -76,7 +77,7 @@ static es_err address_fail_with(const struct esi_entity_address *to, es_err erro
     if (es_get_bin(cause, &bytes))
         snprintf(text, sizeof text, "%.*s", (int)bytes.size, (const char *)bytes.data);
     else
-        es_print(text, sizeof text, cause);
+        esi_print_reason(text, sizeof text, cause);
     return address_fail(to, error, text);
 }
 

@@ -171,6 +171,7 @@ static es_err open_load_first(void)
                 : open_load_candidate(&version);
     if (error != ES_OK)
         return error;
+    esi_log_note_application(version->application->name);
     bool has_older = false;
     if (!esi_successor_version()) {
         const bool was_good = esi_record_was_good(&esi_release_record, version->name);
@@ -263,7 +264,6 @@ static es_err open_all(const es_release_options *options)
     error = open_load_first();
     if (error != ES_OK)
         return error;
-    esi_log_note_application(esi_version_current->application->name);
     error = esi_successor_await_name(esi_version_current->application->name);
     if (error != ES_OK)
         return error;

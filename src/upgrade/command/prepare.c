@@ -3,6 +3,7 @@
 
 #include <engset/receive.h>
 #include "proc/process/process.h"
+#include "term/print.h"
 
 static void prepare_main(void *part)
 {
@@ -20,7 +21,7 @@ static es_err prepare_result(es_term reason)
         return ES_OK;
     if (es_match(reason, ES_TUPLE(es_am_shutdown, &detail)))
         return es_fail(ES_EINVAL, "%.*s", (int)detail.size, (const char *)detail.data);
-    es_print(text, sizeof text, reason);
+    esi_print_reason(text, sizeof text, reason);
     return es_fail(ES_EINVAL, "its preparation has crashed: %s", text);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "term/print.h"
 #include "upgrade/convert/plan_steps.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
@@ -284,7 +285,7 @@ void esi_member_conversion_failed(struct esi_process *self, es_term reason)
 {
     char text[ESI_DETAIL_BYTES];
     int length = snprintf(text, sizeof text, "its conversion has crashed: ");
-    es_print(text + length, sizeof text - (size_t)length, reason);
+    esi_print_reason(text + length, sizeof text - (size_t)length, reason);
     pthread_mutex_lock(&esi_change.lock);
     struct esi_member *member = esi_member_find(self->id);
     esi_assert(member); /* only a member runs a conversion */
@@ -303,7 +304,7 @@ void esi_member_crashed(const struct esi_process *self, es_term reason)
     if (!gen->is_configuring)
         return;
     const int length = snprintf(text, sizeof text, "configure of %.60s has crashed: ", gen->behaviour->name);
-    es_print(text + length, sizeof text - (size_t)length, reason);
+    esi_print_reason(text + length, sizeof text - (size_t)length, reason);
     pthread_mutex_lock(&esi_change.lock);
     if (!*esi_change.configure_crash)
         memcpy(esi_change.configure_crash, text, sizeof text);
