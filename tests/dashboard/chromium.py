@@ -1,4 +1,4 @@
-"""chromium.py - drives one tab of a headless Chromium by the DevTools protocol, over a pair of pipes."""
+"""chromium.py - drives the tabs of a headless Chromium by the DevTools protocol, over a pair of pipes."""
 import base64
 import json
 import os
@@ -28,10 +28,16 @@ class Chromium:
                              stdout=subprocess.PIPE, text=False)
         self.input, self.id, self.session = b'', 0, {}
         self.errors = []  # exceptions, and violations of the content security policy
+        self.open_tab()
+
+    def open_tab(self):
+        """Calls go to the new tab from now on. Returns its session: assign that to `session` to come back to it."""
+        self.session = {}
         self.tab = self.call('Target.createTarget', url='about:blank')
         self.session = self.call('Target.attachToTarget', flatten=True, **self.tab)
         self.call('Runtime.enable')
         self.call('Log.enable')
+        return self.session
 
     def close(self):
         self.process.terminate()

@@ -4,11 +4,13 @@ import itertools
 import json
 import os
 import pathlib
+import signal
 import sys
 import unittest
 
 from chromium import Chromium, Navigated
 from served import Served
+from tcp_relay import TcpRelay
 import postgres
 import runner
 from nodes import put_version
@@ -17,6 +19,11 @@ from waiting import soon
 DEPOT, TROUBLED, MEMBER, *VERSIONS = (pathlib.Path(path).resolve() for path in sys.argv[3:8])
 MARKUP = '<img src=x id=injected>'
 ESCAPED = r'<img id=injected>\u202e'
+FAST_CLOCK = '''{
+    const later = setTimeout, now = performance.now.bind(performance);
+    window.setTimeout = (action, ms, ...rest) => later(action, ms / 10, ...rest);
+    performance.now = () => now() * 10;
+}'''
 
 
 class Browser(Served):
@@ -52,6 +59,20 @@ class Browser(Served):
         self.start_node(DEPOT)
         self.serve(self.node.pid)
         self.open(page)
+
+    def serve_through_relay(self, *arguments):
+        self.serve(*arguments)
+        relay = self.enterContext(TcpRelay(self.port))
+        self.address, self.port = self.address.replace(f':{self.port}/', f':{relay.port}/'), relay.port
+        return relay
+
+    def has(self, selector):
+        return self.browser.evaluate(f'!!document.querySelector("{selector}")')
+
+    def photograph(self, name):
+        if folder := os.environ.get('SCREENSHOTS'):
+            self.browser.emulate(1200, 'light')
+            pathlib.Path(folder, f'{name}.png').write_bytes(self.browser.screenshot())
 
     def check_page(self, name):
         """At both widths and in both schemes the page fits the window. It has no injected element and no missing value."""
@@ -116,6 +137,113 @@ class Browser(Served):
         self.start_node()
         self.see('header', f'OS process {self.node.pid}')
         self.see('[role=status]', 'live')
+
+    def test_a_restarted_node_does_not_show_the_findings_of_the_old_one(self):
+        self.start_node(TROUBLED, 'cycle')
+        self.serve('--pid-file', 'pid')
+        self.open('overview')
+        self.see('.finding', 'sessions')
+        self.node.stop()
+        self.start_node()
+        self.see('header', f'OS process {self.node.pid}')
+        self.see('#examined')
+        self.assertNotIn('sessions', self.browser.evaluate('document.body.innerText'))
+
+    def test_the_page_of_a_pid_does_not_show_another_process_after_a_restart(self):
+        self.serve('--pid-file', 'pid', '--actions')
+        pid = self.ask('process?process=cart')['pid']
+        self.open(f'process?process={pid}')
+        self.see('#kill')
+        self.wait('location.hash.includes("instance")')
+        self.node.stop()
+        self.start_node()
+        self.see('.page [role=alert]', f'The node has restarted. {pid} has exited')
+        self.assertFalse(self.has('#kill'))
+        self.photograph('restarted')
+        self.browser.evaluate('window.isOld = true; location.reload()')
+        self.wait('!window.isOld')
+        self.see('.page [role=alert]', 'The node has restarted')
+        self.open('process?process=cart')  # a name holds in the new node too
+        self.see('#kill')
+
+    def test_a_process_that_has_exited_is_grey_and_says_so(self):
+        self.serve(self.node.pid, '--actions')
+        pid = self.ask('process?process=cart')['pid']
+        self.open(f'process?process={pid}')
+        self.see('#kill')
+        self.ask('kill?process=cart', 'POST')
+        self.see('.page [role=alert]', f'{pid} has exited')
+        self.see('.stale .title .badge', 'exited')
+        self.assertFalse(self.has('#kill'))
+        self.assertNotIn('engset ps', self.browser.evaluate('document.body.innerText'))
+        self.photograph('exited')
+        self.open('process?process=absent')
+        self.see('.page [role=alert]', 'No process has the name absent')
+
+    def test_a_paused_page_says_why_it_has_no_data(self):
+        self.serve(self.node.pid)
+        self.open('tree')
+        self.wait('document.title.includes("live") && !document.querySelector("header button").click()')
+        self.see('header button', 'Resume')
+        self.node.stop()
+        self.open('processes')
+        self.see('main .alert', 'OS process')
+        self.photograph('paused')
+
+    def test_a_stall_is_shown_until_the_answer_comes(self):
+        relay = self.serve_through_relay(self.node.pid, '--actions')
+        self.open('process?process=cart')
+        self.see('#kill')
+        self.server.send_signal(signal.SIGSTOP)
+        try:
+            self.see('header [role=status]', 'lost')
+        finally:
+            self.server.send_signal(signal.SIGCONT)
+        self.see('header [role=status]', 'live')
+
+        self.click('#kill')
+        self.see('#confirm')
+        relay.stall()
+        self.click('#confirm')
+        self.see('.page [role=alert]', 'The kill may still take effect')
+        self.see('main > [role=alert]', 'No answer')
+        self.see('.stale .title', 'cart')
+        self.photograph('stalled')
+        relay.resume()
+        self.see('.child', '1 restart')
+        self.see('header [role=status]', 'live')
+
+    def test_a_connection_that_stalls_forever_is_replaced_and_a_slow_query_still_finishes(self):
+        relay = self.serve_through_relay(self.node.pid)
+        self.open('tree')
+        self.browser.evaluate(FAST_CLOCK)
+        relay.stall()
+        self.see('header [role=status]', 'lost')
+        relay.delay_s = 2  # for the page, more than its first limit
+        relay.resume_only_for_new_connections()
+        self.open('overview')
+        self.see('#examined')
+        self.see('header [role=status]', 'live')
+
+    def test_one_query_without_an_answer_is_shown_while_the_others_have_one(self):
+        self.serve(self.node.pid)
+        self.open('tree')
+        self.see('.child', 'cart')
+        self.browser.evaluate("""{
+            const real = fetch, gate = new Promise(open => window.openGate = open);
+            window.fetch = async (...args) => (args[0].includes('tree') && await gate, real(...args));
+        }""")
+        self.see('.page [role=status]', 'No answer')
+        self.see('.reply.stale .child', 'cart')
+        self.photograph('slow')
+        self.browser.evaluate('openGate()')
+        self.wait('!document.querySelector(".stale, .page [role=status]")')
+
+    def test_a_size_changes_its_unit_at_1024(self):
+        self.serve(self.node.pid)
+        self.open('tree')
+        sizes = self.browser.evaluate('import("./format.js").then(format => [999, 1008, 1024, 1536, 1008 << 10, 2 ** 20 - 1].map(format.bytes))')
+        self.assertEqual(sizes, ['999 B', '1008 B', '1 KiB', '1.5 KiB', '1008 KiB', '1 MiB'])
 
     def test_a_finding_leads_to_the_stack_of_its_process(self):
         self.start_node(TROUBLED, 'cycle')

@@ -99,6 +99,28 @@ class Http(Served):
         self.soon(lambda: self.fetch('api/tree').status == 503)
         self.expect(503, 'metrics')
 
+    def test_no_reply_outlives_its_os_process(self):
+        self.serve('--pid-file', 'pid', '--actions')
+        for is_killed in False, True:
+            old = self.ask('overview')
+            doctor_ms = self.ask('doctor')['time_ms']
+            self.assertIn('events', self.ask('trace?max=1', 'POST'))
+            if is_killed:
+                self.node.stop()
+                self.expect(503, 'api/doctor')
+            began_ms = time.time() * 1000
+            self.start_node()
+            new = self.soon(lambda: self.ask('overview'))
+            self.assertEqual(new['os_pid'], self.node.pid)
+            self.assertEqual(new['instance'], f'{self.node.pid}-{new["start_time_ms"]}')
+            self.assertTrue(began_ms - 1 <= new['start_time_ms'] <= new['time_ms'], (began_ms, new))
+            self.assertGreater(self.soon(lambda: self.ask('doctor'))['time_ms'], doctor_ms)
+
+            pid = self.ask(f'process?process=cart&instance={new["instance"]}')['pid']
+            for method, query in ('GET', 'process'), ('POST', 'kill'), ('POST', 'trace'):
+                self.assertIn('restarted', self.expect(503, f'api/{query}?process=cart&instance={old["instance"]}', method).text)
+            self.assertEqual(self.ask('process?process=cart')['pid'], pid)
+
     def test_a_trace_comes_in_each_format(self):
         self.serve(self.node.pid)
         self.expect(404, 'trace.svg?id=1')

@@ -83,10 +83,10 @@ static unsigned route_metrics(struct esi_routes *routes, const struct route *rou
                               struct esi_http_request *request)
 {
     struct esi_target_error error = NO_MEMORY;
-    pthread_mutex_lock(&routes->pages.source.lock);
-    struct esi_target *target = esi_source_get(&routes->pages.source, &error);
+    pthread_mutex_lock(&routes->scraper.lock);
+    struct esi_target *target = esi_source_get(&routes->scraper, &error);
     bool is_written = target && esi_metrics_write(request->response, target, &error);
-    pthread_mutex_unlock(&routes->pages.source.lock);
+    pthread_mutex_unlock(&routes->scraper.lock);
     if (!is_written)
         return respond_error(request, &error);
     request->content_type = route->content_type;
@@ -97,11 +97,11 @@ static unsigned route_record(struct esi_routes *routes, const struct route *rout
                              struct esi_http_request *request)
 {
     (void)route;
-    if (pthread_mutex_trylock(&routes->tracer.lock) != 0)
+    if (pthread_mutex_trylock(&routes->trace_lock) != 0)
         return esi_http_refuse(request, MHD_HTTP_CONFLICT,
                                "Another trace is running. Try again when it has finished.");
     struct esi_target_error error = NO_MEMORY;
-    json_t *trace = esi_source_ask(&routes->tracer, "trace", request->arguments, &error);
+    json_t *trace = esi_cache_act(&routes->tracer, "trace", request->arguments, &error);
     json_t *summary = NULL;
     if (trace) {
         json_decref(routes->trace);
@@ -110,7 +110,7 @@ static unsigned route_record(struct esi_routes *routes, const struct route *rout
         json_int_t dropped = json_integer_value(json_object_get(trace, "dropped"));
         summary = json_pack("{sIsIsI}", "id", ++routes->trace_id, "events", events, "dropped", dropped);
     }
-    pthread_mutex_unlock(&routes->tracer.lock);
+    pthread_mutex_unlock(&routes->trace_lock);
     return respond_json(request, summary, &error);
 }
 
@@ -118,10 +118,10 @@ static unsigned route_chart(struct esi_routes *routes, const struct route *route
                             struct esi_http_request *request)
 {
     json_int_t id = json_integer_value(json_object_get(request->arguments, "id"));
-    pthread_mutex_lock(&routes->tracer.lock);
+    pthread_mutex_lock(&routes->trace_lock);
     bool is_kept = routes->trace && id == routes->trace_id;
     bool is_written = is_kept && esi_trace_write(request->response, routes->trace, route->format);
-    pthread_mutex_unlock(&routes->tracer.lock);
+    pthread_mutex_unlock(&routes->trace_lock);
     if (!is_kept)
         return esi_http_refuse(request, MHD_HTTP_NOT_FOUND, "Only the last trace is kept. Record a new one.");
     if (!is_written)
@@ -180,16 +180,20 @@ void esi_routes_init(struct esi_routes *routes, const struct esi_target_options 
         .has_actions = has_actions,
         .pages.period_min_ms = PAGES_PERIOD_MS,
         .doctor.period_min_ms = DOCTOR_PERIOD_MS,
+        .trace_lock = PTHREAD_MUTEX_INITIALIZER,
     };
     esi_source_init(&routes->pages.source, options, pid_file);
     esi_source_init(&routes->doctor.source, options, pid_file);
-    esi_source_init(&routes->tracer, options, pid_file);
+    esi_source_init(&routes->tracer.source, options, pid_file);
+    esi_source_init(&routes->scraper, options, pid_file);
 }
 
 void esi_routes_fini(struct esi_routes *routes)
 {
     json_decref(routes->trace);
-    esi_source_fini(&routes->tracer);
+    pthread_mutex_destroy(&routes->trace_lock);
+    esi_source_fini(&routes->scraper);
+    esi_cache_fini(&routes->tracer);
     esi_cache_fini(&routes->doctor);
     esi_cache_fini(&routes->pages);
 }

@@ -6,12 +6,14 @@
 
 #include "cli/dashboard/cache.h"
 
-/* `doctor` and a trace take seconds, so each has a connection of its own. */
+/* `doctor` and a trace take seconds, so each has a connection of its own. A scrape belongs to no period of a
+ * cache, and has one too. */
 struct esi_routes {
     bool has_actions;
-    struct esi_cache pages, doctor;
-    struct esi_source tracer; /* its lock also guards the next two */
-    json_t *trace;            /* the last one */
+    struct esi_cache pages, doctor, tracer;
+    struct esi_source scraper;
+    pthread_mutex_t trace_lock; /* guards the next two; it is taken before the lock of `tracer` */
+    json_t *trace;              /* the last one */
     json_int_t trace_id;
 };
 

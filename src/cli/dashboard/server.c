@@ -25,17 +25,9 @@ static const struct parameter {
     bool is_number;
     long max; /* the value of a number, or the bytes of a text */
 } parameters[] = {
-    {"sort", false, 32},
-    {"filter", false, 1024},
-    {"process", false, 1024},
-    {"processes", false, 4096},
-    {"root", false, 1024},
-    {"limit", true, 1000},
-    {"max", true, 2000},
-    {"duration_ms", true, 30000},
-    {"id", true, INT32_MAX},
-    {"level", false, 32},
-    {0},
+    {"sort", false, 32},     {"filter", false, 1024}, {"process", false, 1024}, {"processes", false, 4096},
+    {"root", false, 1024},   {"limit", true, 1000},   {"max", true, 2000},      {"duration_ms", true, 30000},
+    {"id", true, INT32_MAX}, {"level", false, 32},    {"instance", false, 64},  {0},
 };
 
 /* Returns NULL if `text` is not valid. */

@@ -56,9 +56,14 @@ struct esi_target *esi_source_get(struct esi_source *source, struct esi_target_e
     return error->is_lost ? NULL : source->target;
 }
 
-json_t *esi_source_ask(struct esi_source *source, const char *query, json_t *arguments,
-                       struct esi_target_error *error)
+bool esi_source_is_alive(struct esi_source *source)
 {
-    struct esi_target *target = esi_source_get(source, error);
-    return target ? esi_target_ask(target, query, json_incref(arguments), error) : NULL;
+    if (source->pid_file && source_read_pid(source))
+        return false;
+    if (!source->target)
+        return false;
+    /* No node knows this query. Its error is the cheapest reply, and nodes of all releases send it. */
+    struct esi_target_error error = {0};
+    json_decref(esi_target_ask(source->target, "ping", NULL, &error));
+    return !error.is_lost;
 }

@@ -7,7 +7,7 @@
 #include "cli/observe/target.h"
 
 struct esi_source {
-    pthread_mutex_t lock; /* guards the rest; no other lock is held when it is taken */
+    pthread_mutex_t lock; /* guards the rest; no other lock is taken while it is held */
     struct esi_target_options options;
     const char *pid_file; /* names the node in place of `options`; or NULL */
     char pid[16];         /* what the file had when `target` was opened */
@@ -22,8 +22,8 @@ void esi_source_fini(struct esi_source *source);
  * The caller holds the lock. */
 struct esi_target *esi_source_get(struct esi_source *source, struct esi_target_error *error);
 
-/* As esi_target_ask(), but `arguments` is lent. The caller holds the lock. */
-json_t *esi_source_ask(struct esi_source *source, const char *query, json_t *arguments,
-                       struct esi_target_error *error);
+/* Checks that the connection still leads to a node, and that the pid file still names it. The node does no
+ * work for this. The caller holds the lock. */
+bool esi_source_is_alive(struct esi_source *source);
 
 #endif

@@ -13,6 +13,7 @@
 #include "observe/descriptors.h"
 #include "observe/queries.h"
 #include "observe/query/optional.h"
+#include "platform/clock.h"
 #include "platform/proc_self.h"
 #include "platform/quota.h"
 #include "proc/fault/crash_history.h"
@@ -25,6 +26,14 @@
 #include "supervise/snapshot.h"
 #include "term/atom.h"
 #include "term/compare.h"
+
+/* Unix time. It tells apart two OS processes with one pid, as in a container that restarts. */
+static int64_t start_time_ms;
+
+__attribute__((constructor)) static void overview_note_start(void)
+{
+    start_time_ms = (int64_t)(esi_clock_wall_ns() / ESI_NS_PER_MS);
+}
 
 static void overview_put_os(struct esi_query *q)
 {
@@ -129,6 +138,7 @@ void esi_answer_overview(struct esi_query *q)
     const char *name = esi_node_program_name();
     esi_put_text(q, "program", name ? name : program_invocation_short_name);
     esi_put_text(q, "engset_version", version);
+    esi_put_int(q, "start_time_ms", start_time_ms);
     esi_put_int(q, "uptime_ms", esi_uptime_ms());
     esi_put_bool(q, "is_read_only", esi_query_restriction(q) != NULL);
     esi_put_int(q, "schedulers", info.schedulers);

@@ -1,5 +1,5 @@
 // app.js - the frame around the pages: navigation, the state of the connection, and the history for the plots.
-import { IsPaused, useQuery } from './api.js';
+import { IsPaused, Shown, useQuery } from './api.js';
 import { Crashes } from './crashes.js';
 import * as format from './format.js';
 import { html, render, useEffect, useState } from './libraries.js';
@@ -10,7 +10,7 @@ import { Overview, watchingPercent } from './overview.js';
 import { HISTORY_MS } from './plot.js';
 import { Process } from './process.js';
 import { Processes } from './processes.js';
-import { PEER, resource, useRoute } from './route.js';
+import { PEER, PID, link, resource, useRoute } from './route.js';
 import { Services } from './services.js';
 import { Sockets } from './sockets.js';
 import { Tables } from './tables.js';
@@ -40,7 +40,7 @@ const PAGES = [
 function useHistory(node) {
     const [history, setHistory] = useState([]);
     useEffect(() => {
-        const isEarlier = old => old.os_pid === node.os_pid && old.uptime_ms < node.uptime_ms && old.time_ms > node.time_ms - HISTORY_MS;
+        const isEarlier = old => old.instance === node.instance && old.uptime_ms < node.uptime_ms && old.time_ms > node.time_ms - HISTORY_MS;
         if (node)
             setHistory([...history.filter(isEarlier), node]);
     }, [node]);
@@ -60,6 +60,20 @@ function Footer({ node, history }) {
                 <span>Watching costs the node ${format.percent(watchingPercent(recent[recent.length - 1], recent[0]))} of a core</span>`}
             <a class="end" href=${resource('metrics')}>Text for Prometheus</a>
         </footer>`;
+}
+
+// A pid means another process after a restart. So an address with a pid also gets the identity of the OS process,
+// and keeps it through a reload and in the browser's history.
+function Page({ view, route, node, history }) {
+    const { process, processes, root, instance } = route.args;
+    const pid = [process, processes, root].find(text => PID.test(text));
+    useEffect(() => {
+        if (pid && !instance)
+            location.replace(link(route.page, { ...route.args, instance: node.instance }));
+    }, [pid, instance]);
+    if (instance && instance !== node.instance)
+        return html`<${Alert}><b>The node has restarted.</b> ${pid} has exited with the previous OS process.<//>`;
+    return html`<${view} key="${node.instance} ${process}" node=${node} history=${history} args=${route.args} />`;
 }
 
 function Frame({ isPaused, setPaused }) {
@@ -97,7 +111,9 @@ function Frame({ isPaused, setPaused }) {
                 <//>`}
             ${node && html`
                 <div id="${page.name}-page" class="page ${error ? 'stale' : ''}">
-                    <${page.view} key="${node.os_pid} ${route.args.process}" node=${node} history=${history} args=${route.args} />
+                    <${Shown.Provider} value=${{ instance: node.instance, isLost: !!error }}>
+                        <${Page} key=${page.name} view=${page.view} route=${route} node=${node} history=${history} />
+                    <//>
                 </div>`}
         </main>
         ${node && html`<${Footer} node=${node} history=${history} />`}`;

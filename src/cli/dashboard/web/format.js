@@ -3,9 +3,9 @@ const orDash = format => value => (value == null ? '–' : format(value));
 
 function scaled(value, base, units) {
     let unit = 0;
-    for (; value >= 1000 && unit < units.length - 1; unit++)
+    for (; Math.round(value) >= base && unit < units.length - 1; unit++)
         value /= base;
-    return Number(value.toPrecision(3)) + units[unit];
+    return (value >= 100 ? Math.round(value) : Number(value.toPrecision(3))) + units[unit];
 }
 
 export const text = orDash(String);

@@ -1,26 +1,24 @@
 // process.js - the details of one process, and the button that kills it.
-import { request, useQuery } from './api.js';
+import { useAction, useQuery } from './api.js';
 import * as format from './format.js';
-import { html, useState } from './libraries.js';
-import { link } from './route.js';
+import { html, useEffect, useState } from './libraries.js';
+import { PID, link } from './route.js';
 import { indent } from './term.js';
 import { Alert, Card, Empty, Figures, Memory, Pid, State, show } from './widgets.js';
 
-function Kill({ pid }) {
+// How the node's error begins if no process has the pid or the name.
+const NO_PROCESS = 'there is no process';
+
+function Kill({ pid, onKill }) {
     const [isAsking, setAsking] = useState(false);
-    const [error, setError] = useState();
-    async function kill() {
+    function kill() {
         setAsking(false);
-        const reply = await request('POST', 'kill', { process: pid });
-        setError(reply.error);
-        if (reply.data)
-            location.hash = 'tree';
+        onKill({ process: pid });
     }
     // Cancel takes the position of the first button, so that a double click kills nothing.
     return html`
         ${isAsking && html`<button id="confirm" class="bad" onClick=${kill}>Kill ${pid}</button>`}
-        <button id="kill" onClick=${() => setAsking(!isAsking)}>${isAsking ? 'Cancel' : 'Kill…'}</button>
-        ${error && html`<${Alert}>${error}<//>`}`;
+        <button id="kill" onClick=${() => setAsking(!isAsking)}>${isAsking ? 'Cancel' : 'Kill…'}</button>`;
 }
 
 const Lines = ({ title, lines, empty = 'None.' }) => html`
@@ -53,7 +51,7 @@ function Behaviour({ behaviour }) {
     return html`${kind} <code class="muted">${name.join(' ')}</code>`;
 }
 
-function Details({ process, mayKill }) {
+function Details({ process, onKill }) {
     const hidden = process.is_sensitive ? 'The process has marked itself sensitive.' : undefined;
     const relations = {
         Parent: [process.parent && [process.parent]],
@@ -67,7 +65,7 @@ function Details({ process, mayKill }) {
             <code>${process.pid}</code><${State} state=${process.state} />
             <span class="row end">
                 <a class="button" href=${link('trace', { processes: process.pid })}>Trace</a>
-                ${mayKill && html`<${Kill} key=${process.pid} pid=${process.pid} />`}
+                ${onKill && html`<${Kill} key=${process.pid} pid=${process.pid} onKill=${onKill} />`}
             </span>
         </div>
         ${process.is_complete === false && html`<p class="alert warning">The process is ending or cannot be read now, so its lists are empty.</p>`}
@@ -108,7 +106,27 @@ function Details({ process, mayKill }) {
             html`<${Tables} tables=${process.tables} total=${process.table_count} />`}`;
 }
 
+// Words the node's error for this page, and marks the last data of a process that has exited.
+function explain(reply, process) {
+    if (!reply.error || !reply.error.startsWith(NO_PROCESS))
+        return reply;
+    const pid = reply.data ? reply.data.pid : PID.test(process) && process;
+    return {
+        error: pid ? html`The process ${pid} has exited. If it has crashed, <a href="#crashes">Crashes</a> has the report.`
+            : `No process has the name ${process}.`,
+        data: reply.data && { ...reply.data, state: 'exited', waits_for: null },
+    };
+}
+
 export function Process({ node, args: { process = '' } }) {
-    const reply = useQuery('process', { process });
-    return show(reply, data => html`<${Details} process=${data} mayKill=${node.has_actions && !reply.error} />`);
+    const reply = explain(useQuery('process', { process }), process);
+    const [killReply, kill] = useAction('kill');
+    const { data: killed, error: killError } = explain(killReply || {}, reply.data && reply.data.pid);
+    useEffect(() => {
+        if (killed)
+            location.hash = 'tree';
+    }, [killed]);
+    return html`
+        ${killError && html`<${Alert}><b>The kill is not confirmed.</b> ${killError}<//>`}
+        ${show(reply, data => html`<${Details} process=${data} onKill=${node.has_actions && !reply.error && kill} />`)}`;
 }

@@ -10,6 +10,9 @@ export const resource = (path, args = {}) => `${path}?${new URLSearchParams(PEER
 
 export const link = (page, args) => `#${page}?${new URLSearchParams(args)}`;
 
+// A pid of the shown node, with or without its brackets.
+export const PID = /\b0\.\d+\.\d+\b/;
+
 export function useRoute() {
     const [hash, setHash] = useState(location.hash);
     useEffect(() => {

@@ -1,7 +1,7 @@
 // trace.js - records a trace, and shows the sequence chart that the server draws.
-import { request } from './api.js';
+import { useAction } from './api.js';
 import * as format from './format.js';
-import { html, useState } from './libraries.js';
+import { html } from './libraries.js';
 import { resource } from './route.js';
 import { Card, Empty, show } from './widgets.js';
 
@@ -19,16 +19,15 @@ function Chart({ id, events, dropped }) {
 }
 
 export function Trace({ args }) {
-    const [reply, setReply] = useState(null);
-    async function record(event) {
+    const [reply, send] = useAction('trace');
+    function record(event) {
         event.preventDefault();
         const { processes, seconds, max } = Object.fromEntries(new FormData(event.target));
-        setReply({ isPending: true });
-        setReply(await request('POST', 'trace', {
+        send({
             processes: processes.trim().replace(/\s*,\s*/g, ',') || 'all',
             duration_ms: seconds * 1000,
             max,
-        }));
+        });
     }
     return html`
         <form class="controls" onSubmit=${record}>

@@ -1,13 +1,14 @@
 // widgets.js - the components that several pages use.
+import { IsPaused, Shown } from './api.js';
 import * as format from './format.js';
-import { html, useEffect, useState } from './libraries.js';
+import { html, useContext, useEffect, useState } from './libraries.js';
 import { link } from './route.js';
 
 const TYPING_PAUSE_MS = 300;
 const TONES = new Map([
     ...['running', 'runnable', 'connected', 'current'].map(state => [state, 'good']),
     ...['restarting', 'blocked', 'connecting', 'suspended', 'starting', 'candidate'].map(state => [state, 'warning']),
-    ...['stopped', 'exiting', 'down', 'refused', 'no holder', 'unknown'].map(state => [state, 'bad']),
+    ...['stopped', 'exiting', 'exited', 'down', 'refused', 'no holder', 'unknown'].map(state => [state, 'bad']),
 ]);
 
 export const Badge = ({ tone = '', children }) => html`<span class="badge ${tone}">${children}</span>`;
@@ -52,11 +53,23 @@ export const Table = ({ columns, rows, empty }) => (rows.length === 0 ? html`<${
         </table>
     </div>`);
 
-// Shows a reply of useQuery() by `view`. The frame of the page reports a lost node.
+// Says why a page's data is not current, unless the frame says so. A paused page does not try again.
+function Lost({ error }) {
+    const { isLost } = useContext(Shown);
+    const isPaused = useContext(IsPaused);
+    return !isLost && html`
+        <p class="alert warning" role="status" aria-busy=${isPaused ? null : true}>
+            <b>No current data.</b> ${error}${isPaused && html`<br />The dashboard is paused. Resume it to try again.`}
+        </p>`;
+}
+
+// Shows a reply of useQuery() by `view`. After an error the last data is grey.
 export function show({ data, error, isLost }, view, waiting = 'Loading…') {
     return html`
-        ${error && !isLost && html`<${Alert}>${error}<//>`}
-        ${data ? view(data) : !error && html`<p class="empty" aria-busy="true">${waiting}</p>`}`;
+        ${error && (isLost ? html`<${Lost} error=${error} />` : html`<${Alert}>${error}<//>`)}
+        ${data
+            ? html`<div class="reply ${error ? 'stale' : ''}">${view(data)}</div>`
+            : !error && html`<p class="empty" aria-busy="true">${waiting}</p>`}`;
 }
 
 // `memory` has the bytes of each kind.
