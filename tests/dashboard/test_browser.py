@@ -66,6 +66,13 @@ class Browser(Served):
         self.address, self.port = self.address.replace(f':{self.port}/', f':{relay.port}/'), relay.port
         return relay
 
+    def hold(self, query):
+        """The page's requests for `query` wait until it runs release()."""
+        self.browser.evaluate("""{
+            const real = fetch, gate = new Promise(open => window.release = open);
+            window.fetch = async (...args) => (args[0].startsWith('api/%s') && await gate, real(...args));
+        }""" % query)
+
     def has(self, selector):
         return self.browser.evaluate(f'!!document.querySelector("{selector}")')
 
@@ -201,15 +208,16 @@ class Browser(Served):
             self.server.send_signal(signal.SIGCONT)
         self.see('header [role=status]', 'live')
 
+        self.hold('kill')
         self.click('#kill')
-        self.see('#confirm')
-        relay.stall()
         self.click('#confirm')
+        relay.stall()
         self.see('.page [role=alert]', 'The kill may still take effect')
         self.see('main > [role=alert]', 'No answer')
         self.see('.stale .title', 'cart')
         self.photograph('stalled')
         relay.resume()
+        self.browser.evaluate('release()')
         self.see('.child', '1 restart')
         self.see('header [role=status]', 'live')
 
@@ -229,14 +237,11 @@ class Browser(Served):
         self.serve(self.node.pid)
         self.open('tree')
         self.see('.child', 'cart')
-        self.browser.evaluate("""{
-            const real = fetch, gate = new Promise(open => window.openGate = open);
-            window.fetch = async (...args) => (args[0].includes('tree') && await gate, real(...args));
-        }""")
+        self.hold('tree')
         self.see('.page [role=status]', 'No answer')
         self.see('.reply.stale .child', 'cart')
         self.photograph('slow')
-        self.browser.evaluate('openGate()')
+        self.browser.evaluate('release()')
         self.wait('!document.querySelector(".stale, .page [role=status]")')
 
     def test_a_size_changes_its_unit_at_1024(self):

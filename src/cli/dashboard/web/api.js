@@ -62,15 +62,15 @@ export function useQuery(query, args = {}) {
             clearTimeout(limit);
             if (isOver)
                 return;
-            const isAbandoned = controller.signal.aborted;
-            if (!isAbandoned)
-                update({ key, ...next });
-            pollLater(isAbandoned, 2 * (performance.now() - began_ms));
-        }
-        function pollLater(isAbandoned, patience_ms) {
             clearTimeout(timer);
-            if (isAbandoned || !isPaused)
-                timer = setTimeout(poll, isAbandoned ? 0 : PERIOD_MS, patience_ms);
+            const nextPatience_ms = 2 * (performance.now() - began_ms);
+            if (controller.signal.aborted) {
+                poll(nextPatience_ms);
+                return;
+            }
+            update({ key, ...next });
+            if (!isPaused)
+                timer = setTimeout(poll, PERIOD_MS, nextPatience_ms);
         }
         if (!isPaused || reply.key !== key)
             poll(0);

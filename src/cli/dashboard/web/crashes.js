@@ -20,8 +20,8 @@ const Crash = ({ crash, onToggle }) => html`
 export function Crashes() {
     const reply = useQuery('crashes', { limit: 50 });
     const [held, setHeld] = useState(null);
-    const onToggle = event => setHeld(event.target.closest('ul').querySelector('[open]') && (held || reply));
-    return show(held || reply, ({ crashes, total }) => html`
+    const onToggle = event => setHeld(event.target.closest('ul').querySelector('[open]') && (held || reply.data));
+    return show({ ...reply, data: held || reply.data }, ({ crashes, total }) => html`
         <${Card} title="Crashes" aside=${held ? 'paused while a report is open' : `${crashes.length} of ${format.count(total)}`}>
             ${crashes.length === 0 ? html`<${Empty}>No process has crashed.<//>` : html`
                 <ul class="list">

@@ -9,6 +9,7 @@ import { Alert, Card, Empty, Figures, Memory, Pid, State, show } from './widgets
 // How the node's error begins if no process has the pid or the name.
 const NO_PROCESS = 'there is no process';
 
+// Shows nothing without `onKill`, but an open question outlasts a late answer.
 function Kill({ pid, onKill }) {
     const [isAsking, setAsking] = useState(false);
     function kill() {
@@ -16,7 +17,7 @@ function Kill({ pid, onKill }) {
         onKill({ process: pid });
     }
     // Cancel takes the position of the first button, so that a double click kills nothing.
-    return html`
+    return onKill && html`
         ${isAsking && html`<button id="confirm" class="bad" onClick=${kill}>Kill ${pid}</button>`}
         <button id="kill" onClick=${() => setAsking(!isAsking)}>${isAsking ? 'Cancel' : 'Kill…'}</button>`;
 }
@@ -65,7 +66,7 @@ function Details({ process, onKill }) {
             <code>${process.pid}</code><${State} state=${process.state} />
             <span class="row end">
                 <a class="button" href=${link('trace', { processes: process.pid })}>Trace</a>
-                ${onKill && html`<${Kill} key=${process.pid} pid=${process.pid} onKill=${onKill} />`}
+                <${Kill} key=${process.pid} pid=${process.pid} onKill=${onKill} />
             </span>
         </div>
         ${process.is_complete === false && html`<p class="alert warning">The process is ending or cannot be read now, so its lists are empty.</p>`}
