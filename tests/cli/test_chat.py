@@ -31,7 +31,7 @@ WRITERS, CONCURRENT_JOINS = 10, 20
 PAGE_MESSAGES = 50
 TEXT, CLOSE, PING, PONG = 1, 8, 9, 10
 HANDSHAKE = f'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {"A" * 22}==\r\n'
-IS_CONFIRMED = 'document.querySelector("#send input").value === ""'
+IS_CONFIRMED = '!document.querySelector("#outbox div")'
 MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script> & <b>bold</b>'
 COUNT_CLOSES = '''
 window.closes = 0;

@@ -14,11 +14,12 @@ enum {
 };
 
 /* The names of the rooms' supervisor and of the session server. Each is also a registry, which has a group of
- * sockets for each room or session token. */
+ * sockets for each room or session token. The sockets in the group `new_room` of `rooms` announce new
+ * rooms. */
 ES_ATOMS(rooms, sessions);
 
 /* The messages between the processes. room.c and session.c describe them. */
-ES_ATOMS(fetch, page, unavailable, store, stored, push, changed, check, logged_out);
+ES_ATOMS(fetch, page, unavailable, store, stored, push, changed, check, logged_out, new_room);
 
 extern const es_behaviour database, web, room_server, session_server, socket_server;
 

@@ -5,7 +5,8 @@
  *
  *   it receives                    and sends
  *   {fetch, Socket, After}         {page, Messages, HasMore} or `unavailable`
- *   {store, Socket, Token, Text}   {stored, Boolean}, and {changed, Number} to this room on all nodes
+ *   {store, Socket, Token, Text}   {stored, Boolean}, and {changed, Number} to this room on all nodes; for a
+ *                                  room's first message also {new_room, Name} to all session servers
  *   {changed, Number}, check       {push, Room, Messages} to all its sockets, if there are new messages
  *
  * Messages is a list of {Number, Json}. Pushes continue where a page without HasMore ends. The requests are
@@ -155,6 +156,8 @@ static void room_store(room_state *self, es_pid socket, es_term token, es_term t
     es_must(es_send(socket, ES_TUPLE(stored, is_stored)));
     if (is_stored)
         es_pg_send(es_am_pg, self->name, ES_TUPLE(changed, number), PUSH_MS);
+    if (number == 1)
+        es_pg_send(es_am_pg, sessions, ES_TUPLE(new_room, self->name), PUSH_MS);
 }
 
 /* A socket that joins while the room exits is notified by its monitor, and starts a new one. */

@@ -1,9 +1,11 @@
-/* session.c - one server on each node, which sends `logged_out` to the sockets of a deleted session.
+/* session.c - one server on each node, which sends `logged_out` to the sockets of a deleted session,
+ * and passes the news of a room on to the sockets.
  *
  *   {logged_out, Token}   from a logout on any node, after it has deleted the session
  *   {check, Token}        from a new socket, after it has joined the session's group. So if a logout races a
  *                         join, either the logout finds the socket or the check finds no session
- *   check                 from a timer, for all sessions: a partition or a crash may lose the other two */
+ *   check                 from a timer, for all sessions: a partition or a crash may lose the other two
+ *   {new_room, Name}      from a room on any node, after its first message */
 #include "chat.h"
 
 enum { CHECK_MS = 30000, BATCH_TOKENS = 200 };
@@ -63,6 +65,8 @@ static es_answer session_info(session_state *self, es_term message)
     es_term token, tokens;
     if (es_match(message, ES_TUPLE(logged_out, &token))) {
         es_registry_send(sessions, token, logged_out);
+    } else if (es_match(message, ES_TUPLE(new_room, ES_ANY))) {
+        es_registry_send(rooms, new_room, message);
     } else if (es_match(message, ES_TUPLE(check, &token))) {
         session_check(es_lend(ES_LIST(token)));
     } else if (es_match(message, check)) {

@@ -2,7 +2,10 @@
  *
  * The client gets each message as JSON, once and in order. It writes plain text, and gets {"stored":true} or
  * {"stored":false} for each. The socket fetches pages until its client has caught up, and then forwards the
- * room's pushes. If the room exits, the socket starts a new one and fetches again. */
+ * room's pushes. If the room exits, the socket starts a new one and fetches again.
+ *
+ * A page cannot see the pings of the WebSocket protocol, so it sends an empty text, and gets {"pong":true}.
+ * From then on it also gets {"new_room":Name} for each new room. */
 #include "chat.h"
 
 ES_ATOMS(retry);
@@ -86,6 +89,22 @@ static void socket_on_room_exit(socket_state *self)
     socket_fetch_later(self);
 }
 
+static void socket_announce(es_term room_name)
+{
+    char *json = es_sql_to_json(ES_MAP(new_room, room_name));
+    es_websocket_text(json);
+    es_free(json);
+}
+
+static es_answer socket_pong(void)
+{
+    const es_err error = es_registry_join(rooms, new_room, ES_NIL);
+    if (error != ES_EEXIST)
+        es_must(error);
+    es_websocket_text("{\"pong\":true}");
+    return es_ok();
+}
+
 static es_answer socket_init(socket_state *self, es_term args)
 {
     if (!es_match(es_keep(args), ES_TUPLE(&self->room_name, &self->token, &self->last)))
@@ -101,6 +120,8 @@ static es_answer socket_init(socket_state *self, es_term args)
 
 static es_answer socket_packet(socket_state *self, es_bin text)
 {
+    if (text.size == 0)
+        return socket_pong();
     es_must(es_send(self->room, ES_TUPLE(store, es_self(), self->token, text)));
     self->is_storing = true;
     socket_pace(self);
@@ -110,7 +131,7 @@ static es_answer socket_packet(socket_state *self, es_bin text)
 static es_answer socket_info(socket_state *self, es_term message)
 {
     es_pid room;
-    es_term messages;
+    es_term messages, room_name;
     bool has_more, is_stored;
     if (es_match(message, ES_TUPLE(push, &room, &messages))) {
         if (self->phase == SOCKET_LIVE && es_pid_equal(room, self->room))
@@ -119,6 +140,8 @@ static es_answer socket_info(socket_state *self, es_term message)
         socket_on_page(self, messages, has_more);
     } else if (es_match(message, ES_TUPLE(stored, &is_stored))) {
         socket_confirm(self, is_stored);
+    } else if (es_match(message, ES_TUPLE(new_room, &room_name))) {
+        socket_announce(room_name);
     } else if (es_match(message, unavailable)) {
         self->has_joined = true;
         socket_fetch_later(self);
