@@ -6,6 +6,10 @@
  * another user, whom the node may not signal (CAP_KILL), continues without its pipes. A node that stops does
  * not wait for such a child, and logs it.
  *
+ * A child has a process group of its own, so both signals also reach the programs that it has started. If the
+ * node has a controlling terminal, the child stays in the node's group instead, and can read the terminal. A
+ * child that exits by itself takes no other program along.
+ *
  * A child inherits the properties that the node has when the child starts, as after fork(2) and execve(2):
  * user, groups, capabilities, seccomp filters, root directory, namespaces, control group, umask, limits, and
  * the nice value of the program's first thread. Options change some of them. Three things differ. A child has
@@ -60,12 +64,12 @@ typedef struct es_child_options {
     const char *const *arguments; /* what follows the program's name, ends with NULL; NULL: none */
     const char *name;             /* its argv[0]; NULL: `program` */
     /* Changes to the node's environment, in this order: "NAME=value" sets a variable, "NAME" removes it; ends
-     * with NULL. */
+     * with NULL. The child gets NOTIFY_SOCKET only if it is set here. */
     const char *const *environment;
     bool clear_environment;   /* the child does not inherit the node's environment */
     const char *directory;    /* its working directory; NULL: the node's. `program` is not relative to it */
     int input, output, error; /* ES_CHILD_..., or ES_CHILD_FD(fd) */
-    bool own_group;           /* a process group of its own: signals also reach the programs that it starts */
+    bool own_group;           /* a process group of its own even at a terminal; es_child_kill() signals it */
     bool exit_message;        /* the owner gets {child_exit, Ref, Status} when the child has ended */
     int stop_signal;          /* the signal that asks the child to end; 0: SIGTERM */
     /* Time from the stop signal to SIGKILL; 0: 5,000. ES_INFINITY: no SIGKILL. Another negative value:
@@ -73,8 +77,8 @@ typedef struct es_child_options {
     int64_t grace_ms;
     /* From here on: properties in which the child differs from the node. NULL or a count of 0: as the node.
      *
-     * The real, effective and saved user: .user = &(uid_t){0}. The groups stay the node's unless `groups` is
-     * given. */
+     * The real, effective and saved user: .user = &(uid_t){0}. A user other than the node's needs `groups`
+     * too. */
     const uid_t *user;
     const gid_t *groups; /* the first is its group, the others are its supplementary groups */
     int group_count;
@@ -99,7 +103,8 @@ typedef struct es_child {
 
 /* Starts a child program that this process owns. Waits until the program runs, or has failed to start.
  *   ES_ENOTFOUND  no such program, or no such directory
- *   ES_EINVAL     invalid options: no program, a descriptor that is not open, a variable without a name
+ *   ES_EINVAL     invalid options: no program, a descriptor that is not open, a variable without a name,
+ *                 another .user without .groups
  *   ES_ENOMEM     no memory, in the node or for the child
  *   ES_EOS        another error, in errno: EACCES not executable, ENOEXEC not a program, E2BIG arguments too
  *                 long, EAGAIN too many OS processes, EPERM or EACCES a user, group, nice value or limit that
@@ -118,7 +123,7 @@ ES_API ES_CHECKED es_err es_child_start(const es_child_options *options, es_chil
  * Process only: the owner. */
 ES_API ES_CHECKED es_err es_child_wait(es_child child, int64_t deadline_ns, int *status);
 
-/* Sends a signal to the child, or to its whole process group if it has its own, and returns when the signal
+/* Sends a signal to the child, or with .own_group to its whole process group, and returns when the signal
  * is sent. Returns ES_OK also if the child has just ended.
  *   ES_ENOTFOUND  as es_child_wait()
  *   ES_EINVAL     no such signal

@@ -51,11 +51,15 @@ enum { FROM_NODE, FROM_SIGNAL, FROM_CHILD };
 
 enum { SIGNAL_SET_BYTES = 8, STATUS_OF_SIGNAL = 256, TRIES_AGAIN_NS = 1000000000, STACK_BYTES = 65536 };
 
+/* For the rest of a group whose child had no limit. The node's stop waits for them. */
+enum { GROUP_GRACE_S = 5 };
+
 struct child {
     int32_t pid; /* 0: the entry is free */
     int line;    /* -1: the owner has closed it */
     int stop_signal;
-    bool has_own_group, is_stopping;
+    bool has_own_group, signals_group, is_stopping;
+    bool has_exited; /* during its stop; the rest of its group still has the grace time */
     int64_t grace_ns;
     int64_t kill_at_ns; /* used while it is stopping; 0: SIGKILL was sent */
 };
@@ -159,10 +163,18 @@ static BARE struct child *free_place(void)
  * this server may not signal it. */
 static BARE int signal_child(const struct child *c, int number)
 {
-    long sent = SYS(kill, c->has_own_group ? -c->pid : c->pid, number);
-    if (sent == 0 && c->has_own_group) /* kill() succeeds if it reached one member of the group */
-        sent = SYS(kill, c->pid, 0);
-    return sent == 0 ? 0 : errno;
+    if (c->has_own_group)
+        SYS(kill, -c->pid, number); /* it succeeds if it reaches any member, so its result says nothing */
+    const bool was_signalled = c->has_own_group && SYS(getpgid, c->pid) == c->pid;
+    return SYS(kill, c->pid, was_signalled ? 0 : number) == 0 ? 0 : errno;
+}
+
+/* As signal_child(), for es_child_kill(). */
+static BARE int signal_for_owner(const struct child *c, int number)
+{
+    if (c->signals_group)
+        return signal_child(c, number);
+    return SYS(kill, c->pid, number) == 0 ? 0 : errno;
 }
 
 static BARE int stop_child(struct child *c)
@@ -171,7 +183,7 @@ static BARE int stop_child(struct child *c)
         return signal_child(c, 0);
     c->is_stopping = true;
     int code = signal_child(c, c->stop_signal);
-    SYS(kill, c->pid, SIGCONT); /* a stopped process would not handle the signal */
+    signal_child(c, SIGCONT); /* a stopped process would not handle the signal */
     c->kill_at_ns = now_ns() + (code == EPERM ? 0 : c->grace_ns);
     return code;
 }
@@ -200,7 +212,7 @@ static BARE void hear_owner(struct child *c)
     if (length <= 0)
         close_line(c);
     int32_t code =
-        length == sizeof command && command.signal ? signal_child(c, command.signal) : stop_child(c);
+        length == sizeof command && command.signal ? signal_for_owner(c, command.signal) : stop_child(c);
     for (int i = 0; i < count; i++) {
         SYS(write, fds[i], &code, sizeof code);
         ESI_BARE_CLOSE(fds[i]);
@@ -212,9 +224,16 @@ static BARE void hear_owner(struct child *c)
 static BARE struct child *child_of(int32_t pid)
 {
     for (uint32_t i = 0; i < server.room; i++)
-        if (server.children[i].pid == pid)
+        if (server.children[i].pid == pid && !server.children[i].has_exited)
             return &server.children[i];
     return NULL;
+}
+
+static BARE void child_forget(struct child *c)
+{
+    c->pid = 0;
+    server.count--;
+    server.idle_since_ns = now_ns();
 }
 
 static BARE void child_server_child_ended(struct child *c, const siginfo_t *info)
@@ -226,9 +245,22 @@ static BARE void child_server_child_ended(struct child *c, const siginfo_t *info
                               .kind = ESI_CHILD_ENDED,
                               .value = has_exited ? info->si_status : STATUS_OF_SIGNAL + info->si_status});
     close_line(c);
-    c->pid = 0;
-    server.count--;
-    server.idle_since_ns = now_ns();
+    /* A shell exits at the stop signal, while the program that it has started still cleans up. */
+    c->has_exited = c->is_stopping && c->has_own_group && c->kill_at_ns;
+    if (!c->has_exited)
+        child_forget(c);
+    else if (c->grace_ns == ESI_CHILD_FOR_EVER_NS)
+        c->kill_at_ns = now_ns() + GROUP_GRACE_S * INT64_C(1000000000);
+}
+
+/* The number of a group is not used again while it has a member, and this server adopts those members. */
+static BARE void forget_empty_groups(void)
+{
+    for (uint32_t i = 0; i < server.room; i++) {
+        struct child *c = &server.children[i];
+        if (c->pid && c->has_exited && SYS(kill, -c->pid, 0) != 0)
+            child_forget(c);
+    }
 }
 
 /* Reaps all OS processes that have ended, and tells their owners. Grandchildren that lost their parent are
@@ -239,16 +271,13 @@ static BARE void reap(void)
         siginfo_t info;
         info.si_pid = 0;
         if (SYS(waitid, P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT, NULL) != 0 || !info.si_pid)
-            return;
+            break;
         struct child *c = child_of(info.si_pid);
-        /* The child is not reaped yet, so no other OS process can have its pid. If it was being stopped, the
-         * rest of its group is killed, too. */
-        if (c && c->is_stopping && c->has_own_group)
-            signal_child(c, SIGKILL);
         SYS(wait4, info.si_pid, NULL, 0, NULL);
         if (c)
             child_server_child_ended(c, &info);
     }
+    forget_empty_groups();
 }
 
 /* ---------------------------------------------------------------- starting a child */
@@ -423,6 +452,7 @@ static BARE struct esi_child_answer child_server_start(const struct esi_child_re
                         .line = fds[ESI_CHILD_FD_LINE],
                         .stop_signal = request->stop_signal,
                         .has_own_group = request->has_own_group,
+                        .signals_group = request->signals_group,
                         .grace_ns = request->grace_ns};
     server.count++;
     return (struct esi_child_answer){.kind = ESI_CHILD_STARTED, .pid = (int32_t)pid};
@@ -543,6 +573,11 @@ static BARE int idle_check(void)
  * If the node has ended, the server leaves such a child: the node waits for the server to end. */
 static BARE void kill_child(struct child *c, int64_t now)
 {
+    if (c->has_exited) {
+        SYS(kill, -c->pid, SIGKILL);
+        child_forget(c);
+        return;
+    }
     bool is_refused = signal_child(c, SIGKILL) == EPERM;
     c->kill_at_ns = is_refused ? now + TRIES_AGAIN_NS : 0;
     if (!is_refused || !server.node_is_gone)

@@ -40,8 +40,8 @@ struct esi_child_request {
     uint64_t bytes; /* size of the whole request, with this struct */
     uint32_t argument_count, environment_count;
     int32_t stop_signal;
-    uint32_t has_own_group;
-    int64_t grace_ns; /* from the stop signal to SIGKILL */
+    uint32_t has_own_group, signals_group; /* the second: es_child_kill() reaches the group too */
+    int64_t grace_ns;                      /* from the stop signal to SIGKILL */
     /* the server ignores the rights in it: the child has those of the server */
     struct esi_inherited inherited;
     uint32_t has_user, has_nice; /* the program asked for it, so a failure is an error */

@@ -84,13 +84,77 @@ REAL_STORY(the_greatest_umask_and_nice_value_and_each_limit_reach_a_child, 1, ""
     EXPECT(rest_is(start(SHELL("umask", .umask = &(mode_t){0})).output, "0000\n"));
 }
 
-REAL_STORY(only_a_child_with_a_group_of_its_own_leads_one_and_signals_reach_all_of_it, 1, "")
+REAL_STORY(a_child_gets_the_socket_of_systemd_only_from_its_options, 1, "")
 {
-    es_child plain = start(SHELL("exec sleep 1000", .own_group = false));
+    static const char prints[] = "echo ${NOTIFY_SOCKET-none}";
+    EXPECT(setenv("NOTIFY_SOCKET", "/inherited", 1) == 0);
+    EXPECT(rest_is(start(SHELL(prints, .environment = NULL)).output, "none\n"));
+    EXPECT(rest_is(start(SHELL(prints, .environment = ARGUMENTS("NOTIFY_SOCKET=/set"))).output, "/set\n"));
+    EXPECT(unsetenv("NOTIFY_SOCKET") == 0);
+}
+
+REAL_STORY(another_user_needs_groups, 1, "")
+{
+    es_child child;
+    EXPECT(es_child_start(OPTIONS("true", .user = &(uid_t){geteuid() + 1}), &child) == ES_EINVAL);
+    EXPECT(strstr(es_last_detail(), "set .groups") != NULL);
+    EXPECT(status_of(start(OPTIONS("true", .user = &(uid_t){geteuid()}))) == 0);
+}
+
+REAL_STORY(with_own_group_a_signal_reaches_the_whole_group, 1, "")
+{
     es_child leader = start(SHELL("(echo; exec sleep 1000) & wait", .own_group = true));
-    EXPECT(getpgid((pid_t)plain.os_pid) == getpgid(0) && getpgid((pid_t)leader.os_pid) == leader.os_pid);
+    EXPECT(getpgid((pid_t)leader.os_pid) == leader.os_pid);
     until_it_writes(leader);
     EXPECT(es_child_kill(leader, SIGKILL) == ES_OK && rest_is(leader.output, ""));
+}
+
+/* The grandchild echoes its input. */
+#define ECHOES(traps) "exec 3<&0; (" traps "; echo; cat <&3) & "
+
+static void expect_echo(es_child child)
+{
+    EXPECT(es_write(child.input, "alive", 5, soon()) == 5);
+    EXPECT(es_close(child.input) == ES_OK);
+    EXPECT(rest_is(child.output, "alive"));
+}
+
+REAL_STORY(neither_a_kill_nor_an_exit_of_a_child_takes_its_descendants_along, 1, "")
+{
+    es_child killed = start(SHELL(ECHOES(":") "wait", .input = ES_CHILD_PIPE));
+    es_child exited = start(SHELL(ECHOES(":"), .input = ES_CHILD_PIPE));
+    until_it_writes(killed);
+    until_it_writes(exited);
+    EXPECT(es_child_kill(killed, SIGKILL) == ES_OK);
+    EXPECT(status_of(killed) == ES_CHILD_SIGNALED(SIGKILL));
+    EXPECT(status_of(exited) == 0);
+    expect_echo(killed);
+    expect_echo(exited);
+}
+
+/* By default a child has a group only if the node has no terminal, and this test may run at one. */
+static bool has_terminal(void)
+{
+    const int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && close(fd) == 0;
+}
+
+static es_child start_and_stop(const char *command, int64_t grace_ms)
+{
+    es_child child =
+        start(SHELL(command, .input = ES_CHILD_PIPE, .grace_ms = grace_ms, .own_group = has_terminal()));
+    until_it_writes(child);
+    EXPECT(es_child_stop(child) == ES_OK);
+    EXPECT(status_of(child) != 0);
+    return child;
+}
+
+REAL_STORY(a_stop_reaches_the_descendants_and_they_keep_their_grace_time, 1, "")
+{
+    enum { LONG_MS = 1000000 };
+    EXPECT(rest_is(start_and_stop("exec 3<&0; (echo; exec cat <&3) & wait", LONG_MS).output, ""));
+    EXPECT(rest_is(start_and_stop(ECHOES("trap '' TERM") "wait", 200).output, ""));
+    expect_echo(start_and_stop(ECHOES("trap '' TERM") "wait", LONG_MS));
 }
 
 REAL_STORY(a_child_that_is_suspended_still_gets_its_stop_signal, 1, "")

@@ -270,7 +270,8 @@ static void asks_for_others(void *unused)
                 "65534\n65534 7 8\n0000\n0\n50\n60\n0\n"));
     EXPECT(says(OPTIONS("id -u; umask; nice", .user = &root), "0\n0077\n5\n"));
     /* A child of another user also dies with its server. */
-    EXPECT(es_child_start(OPTIONS("exec sleep 1000", .user = &nobody), &child) == ES_OK);
+    EXPECT(es_child_start(OPTIONS("exec sleep 1000", .user = &nobody, .groups = groups, .group_count = 1),
+                          &child) == ES_OK);
     EXPECT(count_servers(&server) == 1 && kill(server, SIGKILL) == 0);
     char byte;
     EXPECT(es_read(child.output, &byte, 1, ES_INFINITY) <= 0);
@@ -301,7 +302,9 @@ static void asks_for_too_much(void *unused)
                          unknown = {99, 1, 1};
     EXPECT(setrlimit(RLIMIT_NOFILE, &(struct rlimit){100, 100}) == 0);
     EXPECT(become_nobody());
-    EXPECT(fails(OPTIONS("true", .user = &root), ES_EOS, "CAP_SETUID") && *es_errno() == EPERM);
+    EXPECT(
+        fails(OPTIONS("true", .user = &root, .groups = &(gid_t){0}, .group_count = 1), ES_EOS, "CAP_SETUID"));
+    EXPECT(*es_errno() == EPERM);
     EXPECT(fails(OPTIONS("true", .nice = &fast), ES_EOS, "CAP_SYS_NICE"));
     EXPECT(fails(OPTIONS("true", .limits = &more, .limit_count = 1), ES_EOS, "CAP_SYS_RESOURCE"));
     EXPECT(fails(OPTIONS("true", .user = &none), ES_EINVAL, "no user"));

@@ -10,6 +10,7 @@
 #include "quiet.h"
 
 static const uid_t nobody = NOBODY;
+static const gid_t nogroup = NOBODY;
 
 /* Without this capability, root can still change the user of its children, but cannot signal them
  * afterwards. */
@@ -36,8 +37,12 @@ static void signals_it(void *unused)
     es_child child;
     int status;
     for (int i = 0; i < 2; i++) {
-        const es_child_options options = {
-            .program = "cat", .input = ES_CHILD_PIPE, .user = &nobody, .own_group = i == 1};
+        const es_child_options options = {.program = "cat",
+                                          .input = ES_CHILD_PIPE,
+                                          .user = &nobody,
+                                          .groups = &nogroup,
+                                          .group_count = 1,
+                                          .own_group = i == 1};
         EXPECT(es_child_start(&options, &child) == ES_OK);
         EXPECT(is_refused(es_child_kill(child, SIGTERM)));
         EXPECT(is_refused(es_child_stop(child)));
@@ -73,6 +78,8 @@ static void leaves_it(void *unused)
                                                     .input = ES_CHILD_FD(to_child[0]),
                                                     .output = ES_CHILD_FD(from_child[1]),
                                                     .user = &nobody,
+                                                    .groups = &nogroup,
+                                                    .group_count = 1,
                                                     .grace_ms = ES_INFINITY},
                           &child) == ES_OK);
 }
