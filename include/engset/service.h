@@ -11,7 +11,8 @@
  * a renewal the holder stops its copy after 3/4 of the lease, and kills it at the end. The next holder waits
  * for 1.5 leases, and so does a node before its first vote. When a node that is earlier in the list returns,
  * the service moves there, and the copy can hand over its state. After each failed move the holder waits
- * longer before the next one.
+ * longer before the next one. The service also moves when its process is stopped: by its supervisor, by
+ * SIGTERM or by `engset upgrade --restart`. By default its supervisor waits for that.
  *
  * With .nodes = ES_ELASTIC there is no list. Each node that starts the service is a *member*, and the lease
  * is a row in PostgreSQL. The copy stays where it runs until that node is drained, stops or fails. See
@@ -63,10 +64,7 @@ typedef struct es_service_spec {
      * does not respond within the same time, the copy is killed, and exits with `killed`. With .application
      * it needs .published. 0: no check. */
     int64_t heartbeat_ms;
-    /* The service also moves, with its state, when its process is stopped gracefully: by its supervisor, by
-     * SIGTERM or by `engset upgrade --restart`. Its child needs the time for that: a .shutdown_ms above the
-     * sum of .shutdown_ms and .hand_over_ms here. */
-    bool hand_over_at_stop;
+    bool esi_unused;
     /* Only an elastic member uses these two: a libpq URI, "postgresql://...", and a custom store
      * (engset/store.h), which gets .database as its address. */
     const char *database;
@@ -119,14 +117,13 @@ ES_API ES_CHECKED es_err es_service_check(const char *service);
 ES_API int64_t es_service_number(const char *service);
 
 /* Returns whether the copy is being stopped for a move: a preferred node takes the service back, this
- * node is drained, or the service stops here and has .hand_over_at_stop. */
+ * node is drained, or the service stops here and another node can take over. */
 ES_API bool es_service_is_moving(const char *service);
 
 ES_API es_err esi_service_hand_over(const char *service, es_term state);
 #ifndef __cplusplus
-/* Leaves the term `state` for the next copy. Call it in terminate of a server that traps exits, or in
- * prep_stop. It also returns ES_ECLOSED if the service is not moving. ES_EEXIST: this copy has already left a
- * state. */
+/* Leaves the term `state` for the next copy. Call it in a server's terminate, or in prep_stop. It also
+ * returns ES_ECLOSED if the service is not moving. ES_EEXIST: this copy has already left a state. */
 #define es_service_hand_over(service, state) esi_service_hand_over((service), esi_lend(ES_T(state)))
 #endif
 

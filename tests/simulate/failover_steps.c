@@ -127,8 +127,8 @@ ES_SUPERVISOR(pair, ES_CHILDREN({.id = "store", ES_START(store_server)},
     .nodes = ES_NODES("n1@10.0.0.2", "n2@10.0.0.3", "n3@10.0.0.4")
 ES_SERVICE(plain, SHOP, ES_START(store_server));
 ES_SERVICE(tree, SHOP, ES_START(pair));
-ES_SERVICE(careful, SHOP, ES_START(store_server, .name = "hang"), .hand_over_at_stop = true,
-           .start_timeout_ms = 15 * LEASE_MS, .heartbeat_ms = 500);
+ES_SERVICE(careful, SHOP, ES_START(store_server, .name = "hang"), .start_timeout_ms = 15 * LEASE_MS,
+           .heartbeat_ms = 500);
 ES_APPLICATION(settings, .env = "#{}");
 
 /* ---- on each node ---- */
@@ -330,7 +330,7 @@ STEPS(a_state_that_is_not_confirmed_in_time_stays_with_the_holder, plain, false)
 }
 
 /* The last successor needs the vote of the node that stops. */
-STEPS(the_state_survives_each_stop_on_request, careful, false)
+STEPS(the_state_survives_each_stop, plain, false)
 {
     AWAIT(w->holder == A);
     command(A, es_am_stop);
@@ -339,14 +339,6 @@ STEPS(the_state_survives_each_stop_on_request, careful, false)
     command(B, es_am_stop);
     AWAIT(w->holder == C);
     CHECK_INT(w->count, 4);
-}
-
-STEPS(without_that_request_a_stop_is_no_move, plain, false)
-{
-    AWAIT(w->holder == A);
-    command(A, es_am_stop);
-    AWAIT(w->holder == B);
-    CHECK_INT(w->count, 1);
 }
 
 STEPS(a_drained_node_votes_and_holds_nothing, plain, false)
@@ -456,6 +448,7 @@ STEPS(the_first_node_undoes_its_drain_when_no_other_is_left, plain, false)
     AWAIT(w->holder == A);
     CHECK(set_drained(B, true));
     CHECK(set_drained(C, true));
+    es_sleep(LEASE_MS); /* A learns that it has no successor */
     command(A, es_am_stop);
     AWAIT(w->holder == B);
     CHECK(!set_drained(B, true));

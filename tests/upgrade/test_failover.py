@@ -76,8 +76,8 @@ class Failover(Node):
         self.assertEqual(self.await_new_copy('a'), (1, 0))
 
     @lease.must_last
-    def test_the_state_survives_sigterm_and_a_restart_on_request(self):
-        self.begin('-DHAND_OVER_AT_STOP')
+    def test_the_state_survives_sigterm_and_a_restart(self):
+        self.begin()
         self.counter('a', 'add')
         self.assertEqual(self.nodes['a'].stop(signal.SIGTERM), 0, self.log())
         self.assertEqual(self.await_new_copy('b'), (1, 1), self.log())

@@ -385,10 +385,10 @@ bool esi_lease_must_undo_drain(const struct esi_lease *l, int64_t now_ns)
            ESI_LEASE_NO_NODE; /* a drained node may start a copy to save a state */
 }
 
-void esi_lease_leave(struct esi_lease *l, bool moves)
+void esi_lease_leave(struct esi_lease *l)
 {
     l->is_leaving = true;
-    l->must_move = moves || l->is_drained;
+    l->must_move = true;
     esi_lease_rest(l, INT64_MAX);
 }
 

@@ -136,8 +136,8 @@ void esi_lease_drain(struct esi_lease *l, bool is_drained);
  * are drained or stop. */
 bool esi_lease_must_undo_drain(const struct esi_lease *l, int64_t now_ns);
 
-/* This node stops in order, and runs no more copy. `moves`: its copy gets a successor, if there is one. */
-void esi_lease_leave(struct esi_lease *l, bool moves);
+/* This node stops in order, and runs no more copy. Its copy gets a successor, if there is one. */
+void esi_lease_leave(struct esi_lease *l);
 
 /* In place of esi_lease_on_stopped(): the copy has failed before it could change the state that came from the
  * node `origin`. That state is offered as the copy's own, if possible to `origin`. */

@@ -59,7 +59,7 @@ static int64_t vacate_begin(es_pid service)
         const bool vacates = vacate_ask(service, ES_T(vacate), ES_ANY);
         return vacates ? 2 * lease : 0;
     }
-    if (!vacate_ask(service, ES_T(stop_ms), ES_T(&stop)) || !stop)
+    if (!vacate_ask(service, ES_T(stop_ms), ES_T(&stop)))
         return 0;
     const bool drains = vacate_ask(service, ES_TUPLE(drain, es_am_true), ES_ANY);
     return drains ? stop + lease : 0;

@@ -4,8 +4,8 @@
 
 #include <engset/term.h>
 
-/* Drains this node of all entities, and of each service with .hand_over_at_stop, if another node can take
- * over. An elastic member leaves its service.
+/* Drains this node of all entities and services, if another node can take over.
+ * An elastic member leaves its service.
  * Waits until they have moved, or their time for that is over. From then on the entities take no calls
  * of other nodes, until this node has left its cluster. This node's own calls to services and entities of other
  * nodes get 2 s to end, and new ones wait until it has joined again. Returns a list of what it has drained,

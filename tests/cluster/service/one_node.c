@@ -141,6 +141,20 @@ STORY(without_nodes_the_copy_starts_and_stops_with_the_service, "")
     }
 }
 
+ES_SERVICE(slow, ES_START(store_server, .name = "store", .args = "slow"), .shutdown_ms = 8000);
+ES_SUPERVISOR(above_slow, ES_CHILDREN({.id = "slow", ES_START(slow)}));
+
+SIMULATED_STORY(a_supervisor_waits_as_long_as_the_service_needs, "")
+{
+    begin();
+    const es_pid supervisor = es_start(&above_slow, 0);
+    next_copy();
+    hangs = true;
+    const int64_t from_ns = es_now_ns();
+    stop(supervisor);
+    EXPECT_INT((es_now_ns() - from_ns) / 1000000, 8000);
+}
+
 STORY(a_copy_that_ends_is_restarted_in_its_application_with_a_higher_number, "")
 {
     begin();

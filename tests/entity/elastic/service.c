@@ -48,8 +48,7 @@ static es_answer echo_call(int *unused, es_term request, es_from from)
 
 ES_SERVER(counter, int64_t, .init = counter_init, .call = counter_call, .terminate = counter_terminate);
 ES_SERVER(echo, int, .call = echo_call);
-ES_SERVICE(tickets, ES_START(counter), .settings = "fleet", .store = &fleet_store, .hand_over_at_stop = true,
-           .hand_over_ms = L / 2);
+ES_SERVICE(tickets, ES_START(counter), .settings = "fleet", .store = &fleet_store, .hand_over_ms = L / 2);
 ES_ENTITIES(echoes, .server = &echo, .shards = 4, .settings = "fleet");
 ES_SUPERVISOR(root,
               ES_CHILDREN({.id = "tickets", ES_START(tickets), .shutdown_ms = 10000, .restart = ES_TEMPORARY},
