@@ -481,15 +481,59 @@ SHORT_STORY(news_of_other_nodes_count_only_under_their_lock)
 
 /* ---- losses ---- */
 
+static void lose(es_atom node)
+{
+    esi_sync_down(&all, node);
+    esi_sync_report_losses(&all);
+}
+
+static bool loss_is_told(es_atom node)
+{
+    return is_told(other_name, ES_TUPLE(lost_connection, es_node_name(), LIFE, ES_ANY, node));
+}
+
+SHORT_STORY(a_loss_is_told_only_once_there_is_a_name_and_not_if_it_is_repaired)
+{
+    begin_exchanges();
+    pending(other_name);
+    pending(peer_name);
+    pending(absent_name);
+    lose(peer_name);
+    lose(absent_name);
+    EXPECT(!loss_is_told(peer_name));
+    pending(absent_name);
+    esi_names_insert(&names, TERM(red), es_self(), TERM(0));
+    esi_sync_report_losses(&all);
+    EXPECT(loss_is_told(peer_name));
+    EXPECT(!loss_is_told(absent_name));
+}
+
+SHORT_STORY(a_node_without_names_withholds_a_bounded_number_of_losses)
+{
+    char name[32];
+    begin_exchanges();
+    pending(other_name);
+    pending(peer_name);
+    lose(peer_name);
+    for (int i = 0; i < ESI_SYNC_WITHHELD_MAX; i++) {
+        EXPECT(!loss_is_told(peer_name));
+        snprintf(name, sizeof name, "pod%d@127.0.0.1", i);
+        connected(atom_of(name));
+        lose(atom_of(name));
+    }
+    EXPECT(loss_is_told(peer_name));
+}
+
 SHORT_STORY(each_loss_is_told_with_a_new_number_to_the_nodes_that_know_this_one)
 {
     int64_t numbers[2] = {0};
     begin_exchanges();
     pending(other_name);
     connected(absent_name);
+    esi_names_insert(&names, TERM(red), es_self(), TERM(0));
     for (int i = 0; i < 2; i++) {
         const int64_t tag = pending(peer_name);
-        esi_sync_down(&all, peer_name);
+        lose(peer_name);
         EXPECT(is_told(other_name, ES_TUPLE(lost_connection, es_node_name(), LIFE, &numbers[i], peer_name)));
         EXPECT(is_cancelled(peer_name, tag) && is_quiet());
     }
@@ -522,6 +566,7 @@ SHORT_STORY(a_loss_that_another_node_tells_is_passed_on_once)
 SHORT_STORY(a_node_that_another_one_has_lost_is_removed_and_nobody_is_told_again)
 {
     begin_exchanges();
+    names.were_used = true;
     make_known(other_name);
     for (int i = 0; i < 2; i++) {
         make_known(peer_name);
@@ -529,7 +574,7 @@ SHORT_STORY(a_node_that_another_one_has_lost_is_removed_and_nobody_is_told_again
                  : is_passed_on(absent_name, 1, 1, peer_name));
         EXPECT(is_told(peer_name, ES_TUPLE(remove_connection, es_node_name())));
         EXPECT(is_like(known_nodes(), ES_LIST(other_name)));
-        esi_sync_down(&all, peer_name);
+        lose(peer_name);
         EXPECT(!is_told(other_name, ES_T(ES_ANY)));
     }
     EXPECT(times_logged("disconnects from peer@127.0.0.1") == 2);
