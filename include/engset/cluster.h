@@ -59,7 +59,10 @@ typedef struct es_join_options {
      * connections stay open. At most a year. 0: ES_COOKIE_ROTATION_S in the environment, in seconds; without
      * that the file is read only once. See docs/how-to/cluster.md. */
     int64_t cookie_rotation_ms;
-    ESI_RESERVED(120);
+    /* With .insecure_cleartext, accepts a cookie that is easy to guess: one of fewer than 16 characters, or
+     * one that Erlang has generated. For an Erlang cluster whose cookie you cannot change. */
+    bool insecure_cookie;
+    ESI_RESERVED(119);
 } es_join_options;
 
 /* Makes this node a member of a cluster, under the name "name@host", and waits until it can be reached.
@@ -84,7 +87,8 @@ typedef struct es_join_options {
  *   ES_ENOTFOUND  `host` or .listen_address has no address
  *   ES_EEXIST   the node has already joined
  *   ES_ETAKEN   another node has the name
- *   ES_EAUTH    the cookie file is not safe
+ *   ES_EAUTH    the cookie file is not safe; or the cookie is easy to guess, and other machines could reach
+ *               this node without TLS: see .insecure_cookie
  *   ES_ECLOSED  no node runs
  *   ES_EOS, ES_ETIMEOUT, ES_ENOMEM
  *
@@ -133,8 +137,8 @@ ES_API es_err es_discover(const es_discovery *where);
 
 /* Leaves the cluster: rejects new connections, writes pending messages for at most `timeout_ms`, and closes
  * the connections. Links and monitors to other nodes get `noconnection`. Afterwards the node can join again.
- * Returns ES_OK even if it had not joined. ES_ETIMEOUT: a connection was aborted. Any thread. Source:
- * net_kernel:stop/0. */
+ * Returns ES_OK even if it had not joined. ES_ETIMEOUT: a connection was aborted. A node that stops does this
+ * by itself, after the program's processes have exited. Any thread. Source: net_kernel:stop/0. */
 ES_API es_err es_node_leave(int64_t timeout_ms);
 
 /* Reports that the program is ready, or that it is stopping: to systemd (NOTIFY_SOCKET, a unit with

@@ -113,6 +113,12 @@ static void stop_bypass_owners(const struct stop *stop)
 
 /* ---- waiting ---- */
 
+static ES_NORETURN void stop_give_up(void)
+{
+    esi_ends.has_cut_trees = true;
+    es_exit(es_am_shutdown);
+}
+
 /* Exits if `pid` has been the same for `limit_ms`. */
 static void stall_check(struct stall *stall, es_pid pid, int64_t limit_ms, const char *problem,
                         const char *hint)
@@ -127,7 +133,7 @@ static void stall_check(struct stall *stall, es_pid pid, int64_t limit_ms, const
     es_print(text, sizeof text, es_lend(pid));
     ESI_SAY(ESI_LOG_WARNING, "supervisor %s %s, so the remaining processes stop in no particular order: %s",
             text, problem, hint);
-    es_exit(es_am_shutdown);
+    stop_give_up();
 }
 
 /* Called every CHECK_MS. */
@@ -145,7 +151,7 @@ static ES_NORETURN void stop_time_out(void)
 {
     ESI_SAY(ESI_LOG_WARNING, "the supervision trees did not stop in time, so the remaining processes stop in "
                              "no particular order: raise ES_STOP_MS, or the timeout of es_node_stop()");
-    es_exit(es_am_shutdown);
+    stop_give_up();
 }
 
 static int64_t stop_time_left_ms(const struct stop *stop, int64_t max_ms)

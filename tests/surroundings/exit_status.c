@@ -1,5 +1,5 @@
-/* tests/surroundings/exit_status.c - the status 0 after a supervisor has given up: the log says so, and names the
- * way out. It says nothing after an orderly end. */
+/* tests/surroundings/exit_status.c - the exit status is 1 after a supervisor has given up, or a stop was cut
+ * short. It is 0 after an orderly end. */
 #include <engset.h>
 #include "os_process.h"
 #include "story.h"
@@ -35,14 +35,14 @@ static void run_node(void)
     _exit(es_run(run_first, NULL, &(es_options){.schedulers = 2}));
 }
 
-/* The node ends with status 0 in each case. */
-static bool log_names_the_way_out(void (*body)(void))
+static char said[1 << 14];
+
+static int status_after(void (*body)(void))
 {
-    static char said[1 << 14];
     first = body;
-    assert_int_equal(run_os_process(run_node, said, sizeof said), 0);
-    return strstr(said, "a supervisor gave up") && strstr(said, "status is 0") &&
-           strstr(said, "ES_APPLICATION_MAIN");
+    const int status = run_os_process(run_node, said, sizeof said);
+    assert_true(WIFEXITED(status));
+    return WEXITSTATUS(status);
 }
 
 static void links_to_hopeless(void)
@@ -63,11 +63,12 @@ static void links_through_another_process(void)
     waits();
 }
 
-TEST(test_the_log_says_that_the_status_is_0_when_a_supervisor_gives_up)
+TEST(test_the_status_is_1_when_a_supervisor_gives_up)
 {
-    assert_true(log_names_the_way_out(links_to_hopeless));
-    assert_true(log_names_the_way_out(links_to_a_tree));
-    assert_true(log_names_the_way_out(links_through_another_process));
+    assert_int_equal(status_after(links_to_hopeless), 1);
+    assert_int_equal(status_after(links_to_a_tree), 1);
+    assert_int_equal(status_after(links_through_another_process), 1);
+    assert_non_null(strstr(said, "a supervisor gave up"));
 }
 
 static void links_to_finishing(void)
@@ -101,11 +102,38 @@ static void later_gets_sigterm(void)
     waits();
 }
 
-TEST(test_the_log_says_nothing_of_an_orderly_end)
+TEST(test_the_status_is_0_after_an_orderly_end)
 {
-    assert_false(log_names_the_way_out(links_to_finishing));
-    assert_false(log_names_the_way_out(outlives_hopeless));
-    assert_false(log_names_the_way_out(later_exits));
-    assert_false(log_names_the_way_out(later_ends_by_a_link));
-    assert_false(log_names_the_way_out(later_gets_sigterm));
+    assert_int_equal(status_after(links_to_finishing), 0);
+    assert_int_equal(status_after(outlives_hopeless), 0);
+    assert_int_equal(status_after(later_exits), 0);
+    assert_int_equal(status_after(later_ends_by_a_link), 0);
+    assert_int_equal(status_after(later_gets_sigterm), 0);
+}
+
+static es_answer slow_init(int *self, es_term args)
+{
+    (void)self, (void)args;
+    es_trap_exit(true);
+    return es_ok();
+}
+
+static void slow_terminate(int *self, es_term reason)
+{
+    (void)self, (void)reason;
+    es_sleep(ES_INFINITY);
+}
+
+ES_SERVER(slow, int, .init = slow_init, .terminate = slow_terminate);
+ES_SUPERVISOR(slow_tree, ES_CHILDREN({.id = "slow", ES_START(slow)}));
+
+static void leaves_a_slow_tree(void)
+{
+    setenv("ES_STOP_MS", "10", 1);
+    es_start_link(&slow_tree, 0);
+}
+
+TEST(test_the_status_is_1_when_a_tree_does_not_stop_in_time)
+{
+    assert_int_equal(status_after(leaves_a_slow_tree), 1);
 }

@@ -27,6 +27,7 @@ struct esi_self {
     uint32_t creation;
     uint64_t token; /* authenticates a request to net_sup: no other node knows it */
     bool allows_cleartext;
+    bool allows_weak_cookie;
     esi_encrypt encrypt; /* NULL: the connections are not encrypted */
     bool is_hidden;
     bool never_mapper;

@@ -20,7 +20,6 @@
 #include <engset/stream.h>
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -174,7 +173,7 @@ static void wait_for_end_of_stdin(es_term unused)
         is_stopped = c == STOP_BYTE && client_token();
     if (!is_stopped)
         es_log(ES_LOG_NOTICE, "the standard input is closed: the program exits");
-    (void)kill(getpid(), SIGTERM); /* a program may always signal itself */
+    esi_stop_request();
 }
 
 static void environment_main(es_term unused)

@@ -3,6 +3,7 @@
 #include "platform/sim/socket.h"
 
 #include <errno.h>
+#include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stddef.h>
@@ -270,9 +271,24 @@ int esi_sim_setsockopt(int fd, int level, int name, const void *value, socklen_t
     return 0;
 }
 
+/* SO_MEMINFO, with only the bytes that are on their way to the peer. */
+static int socket_get_memory(const struct esi_sim_socket *s, void *value, socklen_t *length)
+{
+    const struct esi_sim_channel *out = s->stream.out;
+    uint32_t memory[SK_MEMINFO_VARS] = {0};
+    if (out && !out->is_broken)
+        memory[SK_MEMINFO_WMEM_QUEUED] = (uint32_t)(out->end - out->arrived);
+    if (*length > sizeof memory)
+        *length = sizeof memory;
+    memcpy(value, memory, *length);
+    return 0;
+}
+
 int esi_sim_getsockopt(int fd, int level, int name, void *value, socklen_t *length)
 {
     SOCKET_OR_RETURN(s, fd, getsockopt(fd, level, name, value, length));
+    if (level == SOL_SOCKET && name == SO_MEMINFO)
+        return socket_get_memory(s, value, length);
     int answer;
     if (level == SOL_SOCKET && name == SO_ERROR)
         answer = esi_sim_take_error(s);

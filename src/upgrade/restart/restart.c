@@ -25,6 +25,7 @@
 #include "port/fd_limit.h"
 #include "port/reserve.h"
 #include "proc/node/os_signal.h"
+#include "proc/node/stages.h"
 #include "proc/node/status.h"
 #include "proc/process/process.h"
 #include "proc/schedule/active_time.h"
@@ -374,7 +375,8 @@ bool esi_restart_drains(void)
     if (is_late || (!es_pid_is_none(drain.process) && !es_process_info(drain.process, &info))) {
         esi_release_log("this OS process ends: %s",
                         is_late ? "its drain timeout has expired" : "it has drained");
-        drain.is_over = kill(getpid(), SIGTERM) == 0;
+        drain.is_over = true;
+        esi_stop_request();
     } else if (es_pid_is_none(drain.process)) {
         drain.process = esi_spawn_unmarked(NULL, drain_main);
     }
