@@ -46,7 +46,7 @@ static void keeper_check(bool is_done, const char *what)
 {
     if (is_done)
         return;
-    fprintf(stderr, "error: --keep-pid cannot %s: %s\n", what, strerror(errno));
+    fprintf(stderr, "error: engset run cannot %s: %s\n", what, strerror(errno));
     _exit(ESI_FAILED);
 }
 

@@ -146,7 +146,7 @@
       "status is 1 if a service cannot move, or if the time runs out.") \
     X(stop, "stop a node gracefully", "NODE", \
       "4711", \
-      "Asks the node to stop, as SIGTERM does, and does not wait for it.")
+      "Asks the node to stop, as SIGTERM does, and waits until it has exited.")
 /* clang-format on */
 
 /* For LOCAL or NODE, to leave those rows out. */

@@ -79,6 +79,7 @@ TEST(test_each_switch_sets_its_field_and_no_other)
         const char *line;
         const bool *field;
     } switches[] = {{"status a --insecure-cleartext", &given.join.insecure_cleartext},
+                    {"status a --insecure-cookie", &given.join.insecure_cookie},
                     {"run . --insecure-files", &given.release.insecure_files},
                     {"rollback --dry-run a", &given.command.dry_run},
                     {"upgrade a --again 2", &given.command.again},

@@ -113,7 +113,7 @@ class Node(InFolder):
                            ' max-error-percent key random idle-seconds sticky-cookie sticky-header'),
                           ('run', ' peer peers-dns no-cluster keep-pid notify version operator trial-seconds trial-reductions insecure-files auto-purge hibernate-seconds set set-env set-secret config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help', '--all')[0], re.M)
-            self.assertEqual(listed, ('name cookie-file certs insecure-cleartext listen' + ('' if verb == 'run' else ' port') + own).split())
+            self.assertEqual(listed, ('name cookie-file certs insecure-cleartext insecure-cookie listen' + ('' if verb == 'run' else ' port') + own).split())
         short = self.engset(0, 'upgrade', '--help')[0]
         self.assertEqual(len(re.findall(r'^  --', short, re.M)), 10)
         self.assertIn('--help --all lists the other options', short)

@@ -113,6 +113,7 @@ class Commands(Node):
         container = ('unshare', *user, *namespace, '--mount-proc', 'unshare', *namespace)  # /proc/1 is not the node
         if not shutil.which('unshare') or os_process.run(*container, 'true', status=None).returncode:
             self.skipTest('this user may not make a PID namespace')
+        self.env['NOTIFY_SOCKET'] = str(self.home / 'notify')  # otherwise a keeper would be PID 1
         self.start(within=container)
         self.assertRegex(self.engset('upgrade', 'app', '2', '--restart', status=1), 'is PID 1: .*Start a new container')
         self.assertIn('running version 1', self.engset('status', 'app'))

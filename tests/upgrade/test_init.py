@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_init.py BUILD - `engset run` under an init system: --keep-pid, --notify, a boot without loopback, a restart after a leak."""
+"""test_init.py BUILD - `engset run` under an init system: its stop, --keep-pid, --notify, a boot without loopback, a restart after a leak."""
 import fcntl
 import os
 import re
@@ -48,9 +48,97 @@ class Appliance(Node):
     def await_reaping(self, pid):
         self.soon(lambda: not procfs.status(pid))
 
+    def finish_stop(self):
+        (self.home / 'stops').unlink()
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
+        self.assertNotIn('did not stop in time', self.log())
+        self.assertIn('the application has stopped', self.log())
+
+    def need_observe(self):
+        if 'needs jansson' in os_process.run(ENGSET, 'stop', '--help', status=None).stderr:
+            self.skipTest('it needs engset-observe')
+
     def need_namespace(self, *command):
         if not all(map(shutil.which, ['unshare', 'nsenter', 'ip'])) or os_process.run(*command, 'true', status=None).returncode:
             self.skipTest('it needs unshare, nsenter and ip, and the permission to make namespaces')
+
+
+class Stop(Appliance):
+    def begin_stop(self, target, file):
+        """Returns the command `engset stop`, while `file` holds up the node."""
+        (self.home / file).touch()
+        command = self.background(ENGSET, 'stop', target)
+        self.await_log(f'waits for {file}')
+        return command
+
+    def test_the_command_waits_for_the_exit(self):
+        self.need_observe()
+        for by_name in True, False:
+            (self.home / 'lingers').unlink(missing_ok=True)
+            self.start()
+            command = self.begin_stop('app' if by_name else self.node.pid, 'lingers')
+            self.assertRaises(subprocess.TimeoutExpired, command.wait, 0.5)
+            (self.home / 'lingers').unlink()
+            self.assertEqual(command.wait(PATIENCE_S), 0)
+            self.assertTrue(procfs.has_ended(self.node.pid))
+            self.assertEqual(self.node.wait(PATIENCE_S), 0)
+
+    def test_a_first_sigterm_does_not_abort_a_stop(self):
+        self.need_observe()
+        self.start()
+        self.begin_stop('app', 'stops')
+        self.node.terminate()
+        self.node.send_signal(signal.SIGRTMIN)
+        self.await_log('got SIGRTMIN')
+        self.finish_stop()
+
+    def test_the_end_of_a_drain_does_not_count_as_a_sigterm(self):
+        (self.home / 'drains').touch()
+        self.start()
+        self.upgrade_by_restart('app', 2)
+        (self.home / 'stops').touch()
+        (self.home / 'drains').unlink()
+        self.await_log('waits for stops')
+        self.node.terminate()
+        self.finish_stop()
+
+    def test_the_status_is_1_if_the_application_does_not_stop_in_time(self):
+        self.env['ES_STOP_MS'] = '10'
+        self.start()
+        (self.home / 'stops').touch()
+        self.assertEqual(self.node.stop(signal.SIGTERM), 1)
+
+    def test_a_child_program_reads_the_terminal(self):
+        keyboard, terminal = os.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        self.start(stdin=terminal, preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
+        os.write(keyboard, b'abc\n')
+        self.assertEqual(self.ask('probe', 'reader'), '0')
+
+
+class Container(Appliance):
+    def check_survives_a_restart(self, *init):
+        container = ('unshare', *USER, '--pid', '--fork', '--kill-child', '--mount-proc')
+        self.need_namespace(*container)
+        self.start(within=(*container, *init))
+        [keeper] = procfs.children(self.node.pid)
+        self.assertEqual(procfs.status(keeper)['NSpid'].split()[-1], '1')
+        if init:
+            [keeper] = procfs.children(keeper)
+        [old] = procfs.children(keeper)
+        new = self.restart()
+        self.await_reaping(old)
+        self.assertEqual(self.pid(), new)
+        os.kill(keeper, signal.SIGTERM)
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
+        self.assertIn(f'{new} has stopped gracefully', self.log())
+
+    def test_pid_1_keeps_its_pid_by_itself(self):
+        self.check_survives_a_restart()
+
+    def test_a_child_of_pid_1_keeps_its_pid_by_itself(self):
+        self.check_survives_a_restart('sh', '-c', '"$@"; exit', 'sh')
 
 
 class KeepPid(Appliance):
@@ -87,7 +175,7 @@ class KeepPid(Appliance):
     def test_it_starts_no_node_without_its_pipes(self):
         limited = 'sh', '-c', 'ulimit -n 4 && exec "$@"', 'sh'
         result = os_process.run(*limited, ENGSET, 'run', '--keep-pid', self.home / 'app', status=1)
-        self.assertRegex(result.stderr, r'\Aerror: --keep-pid cannot open a pipe: .*\n\Z')
+        self.assertRegex(result.stderr, r'\Aerror: engset run cannot open a pipe: .*\n\Z')
 
     def test_it_reaps_orphans(self):
         self.start()
@@ -209,8 +297,17 @@ class KeepPid(Appliance):
 
     def test_sigterm_for_every_os_process_stops_the_node_gracefully(self):
         self.stop_as_a_shutdown_does()
-        (self.home / 'stops').unlink()
-        self.assertEqual(self.node.wait(PATIENCE_S), 0)
+        self.finish_stop()
+
+    def test_a_command_with_its_pid_reaches_the_newest_node(self):
+        self.need_observe()
+        old, new = self.draining()
+        for given, reached in (self.node.pid, new), (old, old):
+            self.assertEqual(self.engset('call', given, 'probe', 'pid').strip(), str(reached))
+        (self.home / 'drains').unlink()
+        self.await_reaping(old)
+        self.engset('stop', self.node.pid)
+        self.assertEqual(self.node.poll(), 0)
 
     def test_a_second_sigterm_terminates_the_node(self):
         self.stop_as_a_shutdown_does()
@@ -225,20 +322,6 @@ class KeepPid(Appliance):
         self.assertEqual(self.ask('probe', 'watchdog_pid'), str(self.pid()))
         self.assertIn(pipe, procfs.open_files(self.pid()))
         self.soon(lambda: pipe not in procfs.open_files(self.node.pid))
-
-    def test_a_container_survives_a_restart(self):
-        container = ('unshare', *USER, '--pid', '--fork', '--kill-child', '--mount-proc')
-        self.need_namespace(*container)
-        self.start(within=container)
-        [keeper] = procfs.children(self.node.pid)
-        self.assertEqual(procfs.status(keeper)['NSpid'].split()[-1], '1')
-        [old] = procfs.children(keeper)
-        new = self.restart()
-        self.await_reaping(old)
-        self.assertEqual(self.pid(), new)
-        os.kill(keeper, signal.SIGTERM)
-        self.assertEqual(self.node.wait(PATIENCE_S), 0)
-        self.assertIn(f'{new} has stopped gracefully', self.log())
 
     def test_as_pid_1_it_reports_the_signal_of_the_node_in_its_exit_status(self):
         container = ('unshare', *USER, '--pid', '--fork', '--kill-child', '--mount-proc')
@@ -324,6 +407,22 @@ class Loopback(Appliance):
         output = os_process.output(*self.boot('true'), ENGSET, 'run', 'app', '--version', 1, '--peer', 'other', cwd=self.home, env=self.env,
                                    status=1)
         self.assertIn('ip link set lo up', output)
+
+    def test_a_weak_cookie_is_offered_to_a_network_only_on_request(self):
+        """SEC-15"""
+        network = self.boot('ip link set lo up; ip address add 10.0.0.2/32 dev lo')
+        self.env['ES_START_EPMD'] = '0'
+        wide = '--name', 'app@10.0.0.2', '--insecure-cleartext'
+        for text in 'secret', 'ABCDEFGHIJKLMNOPQRST':
+            (self.home / '.erlang.cookie').unlink()
+            (self.home / '.erlang.cookie').touch(0o600)
+            (self.home / '.erlang.cookie').write_text(text)
+            output = os_process.output(*network, ENGSET, 'run', 'app', '--version', 1, *wide, cwd=self.home, env=self.env, status=1)
+            self.assertRegex(output, 'easy to guess.*--insecure-cookie')
+        self.start(*wide, '--insecure-cookie', within=network)
+        status = *network, ENGSET, 'status', 'app@10.0.0.2', '--name', 'command@10.0.0.2', '--insecure-cleartext'
+        self.assertIn('--insecure-cookie', os_process.output(*status, env=self.env, status=1))
+        self.assertIn('running version 1', os_process.output(*status, '--insecure-cookie', env=self.env))
 
 
 class Leak(Appliance):

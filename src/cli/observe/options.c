@@ -155,6 +155,8 @@ static const struct esi_option options[] = {
      .is_dependent = true},
     {"--insecure-cleartext", NULL, ESI_ALL, esi_read_flag, AT(target.insecure_cleartext),
      "connects to another host without encryption", .is_dependent = true},
+    {"--insecure-cookie", NULL, ESI_ALL, esi_read_flag, AT(target.insecure_cookie),
+     "with --insecure-cleartext, accepts a cookie that is easy to guess", .is_dependent = true},
     {"--listen", "ADDRESS", ESI_ALL, text_read, AT(target.listen_address),
      "where this command listens as a node", .is_dependent = true},
     {"--port", "N", ESI_ALL, number_read, AT(target.port), "where NODE listens, if it has no port mapper",

@@ -1,9 +1,14 @@
 /* target.c - chooses the transport, and connects again after a loss. */
 #include "cli/observe/target.h"
 
+#include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 #include "cli/observe/transport/transport.h"
+#include "observe/attach/pid_space.h"
 
 enum { TIMEOUT_MS = 10000 };
 
@@ -66,6 +71,38 @@ json_t *esi_target_ask(struct esi_target *t, const char *query, json_t *argument
     }
     free(request.bytes);
     json_decref(arguments);
+    return reply;
+}
+
+/* Returns a pidfd of the node's OS process, or -1 if that is not visible from here. */
+static int target_open_pidfd(struct esi_target *t)
+{
+    struct esi_target_error ignored;
+    char own[ESI_PID_SPACE_BYTES];
+    if (!esi_pid_space_read(own))
+        return -1;
+    json_t *overview = esi_target_ask(t, "overview", NULL, &ignored);
+    const char *space = json_string_value(json_object_get(overview, "pid_space"));
+    const pid_t pid = (pid_t)json_integer_value(json_object_get(overview, "os_pid"));
+    const bool is_visible = space && strcmp(space, own) == 0;
+    json_decref(overview);
+    return is_visible ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+}
+
+json_t *esi_target_stop(struct esi_target *t, struct esi_target_error *error)
+{
+    /* A node leaves its cluster before its child programs have stopped, and its log is written. */
+    struct pollfd exited = {.fd = -1, .events = POLLIN};
+    if (t->transport == &esi_transport_by_name)
+        exited.fd = target_open_pidfd(t);
+    json_t *reply = esi_target_ask(t, "stop", NULL, error);
+    if (reply)
+        t->transport->await_end(t->state);
+    if (exited.fd < 0)
+        return reply;
+    while (reply && poll(&exited, 1, -1) < 0 && errno == EINTR)
+        continue;
+    close(exited.fd);
     return reply;
 }
 

@@ -15,7 +15,7 @@ struct esi_target_options {
      * share those of the first. */
     const char *name, *cookie_file, *certs, *listen_address;
     int port;
-    bool insecure_cleartext;
+    bool insecure_cleartext, insecure_cookie;
 };
 
 struct esi_target_error {
@@ -34,6 +34,10 @@ struct esi_target *esi_target_open(const struct esi_target_options *options, str
  * again. A request is never sent twice. */
 json_t *esi_target_ask(struct esi_target *target, const char *query, json_t *arguments,
                        struct esi_target_error *error);
+
+/* Asks the node to stop, and waits without a limit until its OS process has exited. A node on another machine
+ * or in another container counts as stopped when it has left its cluster. Returns as esi_target_ask(). */
+json_t *esi_target_stop(struct esi_target *target, struct esi_target_error *error);
 
 void esi_target_close(struct esi_target *target);
 

@@ -9,6 +9,7 @@
 #include "inspect/proc_files.h"
 #include "link/timer.h"
 #include "listener/listener.h"
+#include "observe/attach/pid_space.h"
 #include "observe/certificates.h"
 #include "observe/descriptors.h"
 #include "observe/queries.h"
@@ -126,7 +127,7 @@ static void overview_put_certificate(void *q, const char *listener, struct esi_c
 void esi_answer_overview(struct esi_query *q)
 {
     es_node_info info;
-    char version[32];
+    char version[32], pid_space[ESI_PID_SPACE_BYTES];
     if (!esi_outside_enter()) {
         esi_query_fail(q, ESI_NO_NODE);
         return;
@@ -135,6 +136,7 @@ void esi_answer_overview(struct esi_query *q)
     (void)snprintf(version, sizeof version, "%d.%d.%d", ES_VERSION_MAJOR, ES_VERSION_MINOR, ES_VERSION_PATCH);
     esi_put_atom_text(q, "node", esi_node_name());
     esi_put_int(q, "os_pid", getpid());
+    esi_put_text(q, "pid_space", esi_pid_space_read(pid_space) ? pid_space : "");
     const char *name = esi_node_program_name();
     esi_put_text(q, "program", name ? name : program_invocation_short_name);
     esi_put_text(q, "engset_version", version);

@@ -33,5 +33,12 @@ int esi_run_kill(const struct esi_observe_options *options, struct esi_target *t
 
 int esi_run_stop(const struct esi_observe_options *options, struct esi_target *target)
 {
-    return esi_show_query(options, target, "stop", NULL, action_print);
+    struct esi_target_error error;
+    json_t *reply = esi_target_stop(target, &error);
+    if (!reply)
+        return esi_show_error(options, &error);
+    if (options->is_json)
+        esi_show_json(reply);
+    json_decref(reply);
+    return ESI_DONE;
 }

@@ -91,6 +91,23 @@ static json_t *name_ask(void *state, struct esi_etf_packet request, int64_t time
     return reply;
 }
 
+static void relay_await_main(es_term relay)
+{
+    es_pid pid = ES_NO_PID;
+    es_get_pid(relay, &pid);
+    es_monitor(pid);
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, ES_ANY, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+}
+
+/* The relay lives until the node leaves its cluster. */
+static void name_await_end(void *state)
+{
+    const struct by_name *n = state;
+    (void)!es_wait_process(es_spawn(relay_await_main, n->relay), ES_INFINITY, NULL); /* it may have exited */
+}
+
 static void name_disconnect(void *state)
 {
     struct by_name *n = state;
@@ -119,5 +136,5 @@ static void name_close(void *state)
     free(state);
 }
 
-const struct esi_transport esi_transport_by_name = {name_open, name_connect, name_ask, name_disconnect,
-                                                    name_close};
+const struct esi_transport esi_transport_by_name = {name_open,      name_connect,    name_ask,
+                                                    name_await_end, name_disconnect, name_close};

@@ -47,6 +47,7 @@ static es_err local_node_join(const struct esi_target_options *o, const char *ta
     char name[NAME_BYTES];
     const es_join_options join = {.cookie_file = o->cookie_file,
                                   .insecure_cleartext = o->insecure_cleartext,
+                                  .insecure_cookie = o->insecure_cookie,
                                   .hidden = true,
                                   .peer_port = o->port,
                                   .listen_address = o->listen_address,

@@ -25,7 +25,7 @@ enum { PATH_BYTES = 64, SOCKET_TYPE = SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK
 
 struct thread_status {
     char name[ESI_THREAD_NAME_BYTES], state;
-    pid_t group;
+    pid_t group, parent;
     uid_t user;
     bool is_caught, is_pending; /* ESI_ATTACH_SIGNAL */
 };
@@ -46,6 +46,8 @@ static void status_parse_line(char *value, struct thread_status *status)
         status->state = *value;
     else if (strcmp(key, "Tgid:") == 0)
         status->group = (pid_t)strtol(value, NULL, 10);
+    else if (strcmp(key, "PPid:") == 0)
+        status->parent = (pid_t)strtol(value, NULL, 10);
     else if (strcmp(key, "Uid:") == 0) /* the effective one is the second */
         status->user = (uid_t)strtoul(value + strcspn(value, "\t"), NULL, 10);
     else if (strcmp(key, "SigCgt:") == 0)
@@ -99,6 +101,63 @@ bool esi_os_process_scan(struct esi_os_process *p)
     }
     free((void *)entries);
     return is_alive;
+}
+
+/* Only a keeper's nodes are started with ES_KEEPER. Their forks have it too, but have no mark. */
+static bool process_has_keeper(const struct esi_os_process *p)
+{
+    char *entry = NULL;
+    size_t capacity = 0;
+    bool is_found = false;
+    const int fd = openat(p->folder, "environ", O_RDONLY | O_CLOEXEC);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
+    while (file && !is_found && getdelim(&entry, &capacity, '\0', file) > 0)
+        is_found = strncmp(entry, "ES_KEEPER=", strlen("ES_KEEPER=")) == 0;
+    free(entry);
+    if (file)
+        (void)fclose(file); /* it was only read */
+    else if (fd >= 0)
+        close(fd);
+    return is_found;
+}
+
+static bool process_is_kept_child(struct esi_os_process *p, pid_t parent)
+{
+    if (status_read(p, p->pid).parent != parent || !process_has_keeper(p))
+        return false;
+    return esi_os_process_scan(p) && p->marked_thread;
+}
+
+/* Reads all of /proc, since not every kernel has the file `children`. */
+static struct esi_os_process process_open_kept_child(pid_t parent)
+{
+    struct esi_os_process found = {.folder = -1};
+    DIR *all = opendir("/proc");
+    for (const struct dirent *entry; all && found.folder < 0 && (entry = readdir(all));) {
+        struct esi_os_process p = {.pid = (pid_t)strtol(entry->d_name, NULL, 10)};
+        p.folder = p.pid > 0 ? openat(dirfd(all), entry->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+        if (p.folder < 0)
+            continue;
+        if (process_is_kept_child(&p, parent))
+            found = p;
+        else
+            close(p.folder);
+    }
+    if (all)
+        closedir(all);
+    return found;
+}
+
+struct esi_os_process esi_os_process_open_kept(pid_t pid)
+{
+    const struct esi_os_process node = process_open_kept_child(pid);
+    if (node.folder < 0)
+        return node;
+    const struct esi_os_process successor = process_open_kept_child(node.pid);
+    if (successor.folder < 0)
+        return node;
+    close(node.folder);
+    return successor;
 }
 
 /* A signal for the whole OS process would interrupt a system call of the program, or end the program if the

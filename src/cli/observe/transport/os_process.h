@@ -21,6 +21,10 @@ struct esi_os_process {
 /* False: the OS process has ended. */
 bool esi_os_process_scan(struct esi_os_process *process);
 
+/* Returns the newest node below the keeper (cli/keep_pid.c) `pid`, with its `folder` open. The caller closes
+ * that. `folder` is -1 if there is no such node. */
+struct esi_os_process esi_os_process_open_kept(pid_t pid);
+
 /* Signals the marked thread. False: see errno. */
 bool esi_os_process_signal(const struct esi_os_process *process);
 
