@@ -13,6 +13,7 @@ enum { HOUR_MS = 3600000, LINES = 12000, CROWD = 1000, SLOT = ESI_PRESSURE_SLOTS
 static int ends[2];
 static pthread_t reader;
 static _Atomic(bool) may_read;
+static int mixed_count; /* of lines "A=B;" in which A and B differ */
 
 /* LINES of these fill the ring twice. */
 static void log_lines(int count)
@@ -23,11 +24,16 @@ static void log_lines(int count)
 
 static void *reader_main(void *unused)
 {
-    static char bytes[1 << 16];
+    static char line[ESI_LOG_LINE_BYTES];
     while (!may_read)
         poll(NULL, 0, 1);
-    while (read(ends[0], bytes, sizeof bytes) > 0)
-        continue;
+    FILE *file = fdopen(dup(ends[0]), "r");
+    while (fgets(line, sizeof line, file)) {
+        const char *middle = strchr(line, ';') ? strrchr(line, '=') : NULL;
+        const size_t length = middle ? strcspn(middle + 1, ";") : 0;
+        mixed_count += middle && memcmp(middle - length, middle + 1, length) != 0;
+    }
+    fclose(file);
     return unused;
 }
 
@@ -165,6 +171,33 @@ REAL_STORY(a_process_waits_without_a_thread_and_can_be_killed, 1, "")
     may_read = true;
     wait_for_end(survivor);
     EXPECT(pipe_close().dropped == 0);
+}
+
+static void logs_a_thread_local(void)
+{
+    static _Thread_local char text[32];
+    for (int i = 0; i < LINES / 100; i++) {
+        const unsigned long long id = es_self().id;
+        snprintf(text, sizeof text, "%llu", id);
+        es_log(ES_LOG_NOTICE, "%100llu=%s;", id, text);
+    }
+}
+
+REAL_STORY(waiting_processes_share_threads_and_log_their_own_arguments, 1, "")
+{
+    es_pid pids[100];
+    es_node_info node;
+    pipe_open();
+    for (int i = 0; i < 100; i++)
+        pids[i] = es_spawn(logs_a_thread_local);
+    await_full_ring();
+    es_node_info_get(&node);
+    EXPECT(node.dedicated_threads < 20);
+    may_read = true;
+    for (int i = 0; i < 100; i++)
+        wait_for_end(pids[i]);
+    pipe_close();
+    EXPECT(mixed_count == 0);
 }
 
 REAL_STORY(the_holder_of_a_lock_is_not_switched_out, 1, "")

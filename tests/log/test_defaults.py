@@ -32,6 +32,7 @@ KINDS = {
     'undef': ['exited: ' + UNDEF, 'hidden          ' + HINT],
     'badmatch': ['crashed: {badmatch,' + LOGIN + '}'],
     'own_reason': ['exited: {give_up,' + UNDEF + ',<<"no such file">>}'],
+    'erlang_reason': ['{{badmap,<<9 bytes>>},{badarg,[{crypto,hash,[[2 characters]],[]}]}}'],
     'try_ask': ['the reply from vault: ' + LOGIN],
     'interface': ['does not know the request: ' + LOGIN, 'does not match the interface: ' + LOGIN],
     'task': ['it ended without a result: ' + UNDEF],
