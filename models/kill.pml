@@ -1,4 +1,5 @@
-/* kill.pml - the states of proc/process/end_state.h: both delays of a kill, with a lock, a destructor and stranding.
+/* kill.pml - the states of proc/process/end_state.h: both delays of a kill, with a lock, a destructor and stranding,
+ * and the pause for a kept es_defer() function, which frees what a linked child has borrowed.
  *
  * The process runs any few steps of C, and then waits for a message. A limit may expire, and another process may
  * kill it, at any time. Each timer may expire at any time, too. A step that is atomic here is in the runtime, or
@@ -9,6 +10,8 @@
  *   I3      the destructor runs once, after the code, and is not interrupted
  *   I4      a limit leaves the lock held only after its 30 s. Another kill does so only at a wait, or after its second
  *   I5      no kill is lost, so every run ends
+ *   I6      the function runs once if a wait has ended the code, and otherwise never: after the child has stopped,
+ *           and before the destructor. Only its timer cuts it off
  *           a process handles no message after an explicit kill
  *
  * BUG=1   the kill of a limit is handled like any other
@@ -20,13 +23,20 @@
  * BUG=7   a wait does not handle a deferred kill first
  * BUG=8   the watchdog interrupts a destructor
  * BUG=9   a stranded process notifies its links again
- * BUG=10  the watchdog runs the destructor of a stranded process */
+ * BUG=10  the watchdog runs the destructor of a stranded process
+ * BUG=11  the function does not wait for the child
+ * BUG=12  the function has no timer
+ * BUG=13  the watchdog interrupts the function because the process is doomed
+ * BUG=14  interrupted code keeps its function
+ * BUG=15  the end, which starts again after the function is cut off, runs it again
+ * BUG=16  a process that is stranded in the function is not notified as exited */
 #ifndef BUG
 #define BUG 0
 #endif
 #define STEPS 5
 
 mtype = { RUNTIME, OWN_CODE, STUCK, DESTRUCTOR, GONE }; /* where the process is; STUCK is in libc */
+mtype = { DEFER, DEFER_STUCK };                         /* the same in the function */
 mtype = { NO_LIMIT, SENT, POSTPONED, FINAL };           /* the kill of the limit */
 
 mtype place = OWN_CODE, limit = NO_LIMIT;
@@ -36,7 +46,10 @@ bool is_deferred, is_overdue;
 bool is_doomed, is_ending, is_stranded;
 bool is_interrupted;                 /* the handler of the kill signal has left the code */
 bool has_waited_killed, has_code = true;
-byte destructions, notifications;
+bool has_ended_in_wait;              /* so its frames are intact */
+bool has_child = true, is_child_signalled;
+bool is_paused, is_late;             /* the latter: the function's second has passed */
+byte destructions, notifications, defer_runs;
 
 #define LIMIT_WAITS (limit == SENT && has_lock && !is_doomed && BUG != 1)
 #define MUST_END    (is_killed || limit == FINAL || (limit == SENT && !LIMIT_WAITS))
@@ -78,6 +91,9 @@ inline notify()
 inline destroy()
 {
     assert(!has_code);
+    assert(!has_child);
+    assert(!is_paused);
+    assert(defer_runs == has_ended_in_wait);
     destructions++;
     assert(destructions == 1)
 }
@@ -122,7 +138,7 @@ inline wait()
     :: else -> handle_signals()
     fi;
     if
-    :: is_doomed -> goto ends
+    :: is_doomed -> has_ended_in_wait = true; goto ends
     :: else -> assert(!is_killed)
     fi
 }
@@ -154,8 +170,45 @@ ends:
         has_code = false;
         is_interrupted = false;
         is_ending = true;
-        place = DESTRUCTOR
+        is_child_signalled = true;
+        place = RUNTIME
     }
+    !has_child || BUG == 11; /* esi_lender_wait(), with or without the zombie's two steps */
+    if
+    :: has_ended_in_wait || BUG == 14
+    :: else -> goto destroys
+    fi;
+
+pauses: /* end_run_kept_defers() */
+    atomic {
+        assert(!has_child);
+        defer_runs++;
+        assert(defer_runs == 1);
+        is_ending = false;
+        is_paused = true;
+        place = DEFER
+    }
+    if
+    :: skip                                                     /* it returns */
+    :: place = RUNTIME; is_late                                 /* it waits for good: esi_kill_cancels_defers() */
+    :: skip; is_interrupted                                     /* it computes for good */
+    :: place = DEFER_STUCK; place = DEFER                       /* a system call */
+    :: place = DEFER_STUCK; notifications == 1; goto end_stranded /* one that hangs */
+    fi;
+    atomic {
+        assert(!is_interrupted || is_late);
+        if
+        :: is_interrupted && BUG == 15 -> goto pauses
+        :: else
+        fi;
+        is_interrupted = false;
+        is_paused = false;
+        is_ending = true;
+        place = RUNTIME
+    }
+
+destroys:
+    place = DESTRUCTOR;
     atomic { assert(!is_interrupted); destroy(); place = RUNTIME }
     atomic {
         if
@@ -183,6 +236,19 @@ active proctype LimitTimer()
 {
 end:
     atomic { limit == POSTPONED && has_lock && BUG != 3 -> limit = FINAL }
+}
+
+active proctype Child()
+{
+end:
+    is_child_signalled -> has_child = false
+}
+
+/* esi_kept_defers_have_time() is false from then on. */
+active proctype DeferTimer()
+{
+end:
+    atomic { is_paused && BUG != 12 -> is_late = true }
 }
 
 #define IS_RUNNING (place == OWN_CODE || place == STUCK || (place == DESTRUCTOR && BUG == 8))
@@ -215,5 +281,7 @@ end:
             :: else
             fi
         }
+    :: atomic { place == DEFER && !is_interrupted && (is_late || BUG == 13) -> is_interrupted = true }
+    :: atomic { place == DEFER_STUCK && is_late && !is_stranded && BUG != 16 -> is_stranded = true; notify() }
     od
 }

@@ -32,8 +32,9 @@ typedef struct es_mutex {
 /* Locks the mutex. Waits without a time limit until it is free. Only the calling process waits, and it
  * handles signals meanwhile; a thread that is not a process blocks.
  *   ES_OK       the caller holds the lock
- *   ES_ECLOSED  the caller holds the lock, but the previous owner exited without es_mutex_unlock(): the data
- *               may be inconsistent
+ *   ES_ECLOSED  the caller holds the lock, but the previous owner exited without es_mutex_unlock(), or
+ *               unlocked it during an abnormal exit: the data may be inconsistent. Handle this error. If the
+ *               caller exits instead, as in es_must(), the next owner gets it too
  *   ES_EDEADLK  the caller already holds the lock
  *   ES_ENOMEM   the caller does not hold the lock
  *
@@ -42,7 +43,11 @@ ES_API ES_CHECKED es_err es_mutex_lock(es_mutex *mutex);
 #define es_mutex_lock(mutex) ESI_MUST_USE(es_mutex_lock, mutex)
 
 /* Unlocks the mutex, and gives it to the process or thread that has waited longest. ES_EINVAL: the caller
- * does not hold it. Any thread. */
+ * does not hold it. Any thread.
+ *
+ * If an abnormal exit has begun since the lock was taken, the next owner gets ES_ECLOSED. That concerns an
+ * unlock by es_defer(), a destructor or a terminate callback. Each exit is abnormal, except a return and the
+ * process's own es_exit() with normal, shutdown or {shutdown, _}. */
 ES_API es_err es_mutex_unlock(es_mutex *mutex);
 
 ES_END_DECLS

@@ -32,8 +32,9 @@
  *   enter = true                       each state first gets the event ES_EVENT_ENTER when it is entered. Its
  *                                      content is the previous state (at the start, the state itself)
  *   terminate(self, reason, state)     called when the machine ends because a callback or es_stop_process()
- *                                      stopped it, because of an error in a callback, or because its parent
- *                                      ended while it traps exits. Not called if init has failed
+ *                                      stopped it, because of an error in a callback, at `shutdown` as in
+ *                                      engset/server.h, or because its parent ended while it traps exits. Not
+ *                                      called if init has failed
  *   configure(self)                    as in engset/server.h. It takes no actions, such as timeouts
  *   code_change(self, old, extra)      returns ES_OK if it has converted the data to the new version
  *   format_status(self, why)           returns the data as a term (es_keep() it). Default: as .state says, or

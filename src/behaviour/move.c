@@ -228,6 +228,8 @@ void esi_move_commit(struct esi_move *move)
     const bool has_work = move_has_work(move, gen);
     if (has_work)
         gen->kind->commit(gen, move);
+    esi_gen_update_stop_request(esi_enter());
+    esi_leave();
     while (move->saved) {
         struct esi_saved *saved = move->saved;
         move->saved = saved->next;

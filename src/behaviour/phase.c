@@ -117,6 +117,24 @@ bool esi_gen_is_told(void)
     return is_told;
 }
 
+bool esi_gen_has_terminate(const struct esi_gen *gen)
+{
+    const size_t offset = gen->kind->terminate_field_offset;
+    if (!offset)
+        return false;
+    const void *field;
+    memcpy((void *)&field, (const char *)gen->behaviour->calls + offset, sizeof field);
+    return esi_has_callback(field);
+}
+
+void esi_gen_update_stop_request(struct esi_process *self)
+{
+    const struct esi_gen *gen = self->react_state;
+    self->takes_stop_request = esi_gen_has_terminate(gen) && !gen->kind->has_own_stop;
+    if (self->takes_stop_request)
+        self->obeys_parent = gen->has_parent;
+}
+
 void esi_gen_ready(struct esi_gen *gen)
 {
     if (gen->phase != ESI_GEN_NEW)
@@ -124,6 +142,7 @@ void esi_gen_ready(struct esi_gen *gen)
     struct esi_process *self = esi_enter();
     gen->phase = ESI_GEN_UP;
     self->has_terminate_hook = true;
+    esi_gen_update_stop_request(self);
     esi_reserve_leave(self);
     esi_registry_ready(self);
     if (esi_answer_birth(self, es_from_atom(es_am_ok)) != ES_OK)

@@ -13,7 +13,7 @@ STRANDED = 'proc/schedule/stranded'
 # The flags, the file that writes them, and the other file that may read them.
 MACHINE = [
     ('is_doomed is_deferring is_ending ends_itself is_faulted was_interrupted', CHANGE, STATE),
-    ('has_exceeded_limit is_killed_by_limit ESI_ORIGIN_STRANDED ESI_ORIGIN_ZOMBIE', CHANGE, STATE),
+    ('kept_defers is_cut_short has_exceeded_limit is_killed_by_limit ESI_ORIGIN_STRANDED ESI_ORIGIN_ZOMBIE', CHANGE, STATE),
     ('ESI_FLAG_EXIT_SENT', 'proc/mailbox/signal.c', STATE),
     ('kills_due overdue_slice killed_slice', DEFERRAL + '.h', DEFERRAL + '.c'),
     ('deferred_slice kill_deferred_since', DEFERRAL + '.c', DEFERRAL + '.h'),
@@ -25,7 +25,7 @@ OLDER_READERS = '''behaviour/state.c behaviour/statem.c link/exit_signal.c link/
     proc/schedule/worker.c simulate/turns.c'''.split()
 
 # Fields of other structs that have such a name.
-NAMESAKES = {('supervise/application_controller.c', 'is_ending')}
+NAMESAKES = {('supervise/application_controller.c', 'is_ending'), ('cli/verb_test.c', 'is_cut_short')}
 
 
 def uses(flag, statement):

@@ -326,44 +326,6 @@ CASE(the_first_process_cleans_up_before_the_applications_stop, 1, "RES-15")
     run_real(uses_an_application_at_sigterm, "mdcba");
 }
 
-ES_SERVER(careless, char, .terminate = writer_terminate);
-ES_SUPERVISOR(above_careless,
-              ES_CHILDREN({.id = "one", ES_START(careless)}, {.id = "two", ES_START(careless)}));
-
-static es_step machine_idle(char *self, const es_event *event)
-{
-    (void)self, (void)event;
-    return es_keep_state();
-}
-
-static void machine_terminate(char *self, es_term reason, es_term state)
-{
-    (void)state;
-    writer_terminate(self, reason);
-}
-ES_STATEM(machine, char, .states = ES_STATES(machine_idle), .terminate = machine_terminate);
-
-static void starts_careless_servers(void)
-{
-    es_start_link(&above_careless, 0);
-}
-
-static void starts_careless_machine(void)
-{
-    const es_pid killed = es_start(&careless, 0); /* a kill is not a shutdown */
-    es_send_exit(killed, es_am_kill);
-    wait_for_end(killed);
-    es_start(&machine, 0);
-}
-
-CASE(a_shutdown_that_skips_terminate_is_logged_once, 1, "GSV-40")
-{
-    run_simulated(starts_careless_servers, 0, "");
-    assert_int_equal(text_count(log_text, "careless was shut down without its terminate"), 1);
-    run_simulated(starts_careless_machine, 0, "");
-    assert_int_equal(text_count(log_text, "machine was shut down without its terminate"), 1);
-}
-
 static es_err run_embedded(bool is_driven, int64_t time_ms, int64_t timeout_ms)
 {
     program_begin(starts_unlinked, time_ms);

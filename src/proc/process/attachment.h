@@ -45,6 +45,7 @@ enum {
     ESI_ATTACHMENT_SIMULATED_CHILD,
     ESI_ATTACHMENT_TIMERS,
     ESI_ATTACHMENT_LIMIT_KILL, /* limit_kill.h */
+    ESI_ATTACHMENT_COUNTDOWN,  /* countdown.h */
     ESI_ATTACHMENT_SUSPENDS,   /* this process suspends another one */
     ESI_ATTACHMENT_SUSPENDED_BY,
     ESI_ATTACHMENT_REMOTE_LINK, /* of a connection: a link to another node, cluster/signal/link_table.h */

@@ -11,7 +11,9 @@
  *              and any wait is fatal: schedule/deferred_kill.h.
  *   doomed     The exit reason is fixed, and no more signals are handled. es_defer() functions may still run,
  *              and a library's call may fail and return: schedule/library_wait.h.
- *   ending     The frames are gone. Linked children stop, and then the destructors run: end.c.
+ *   ending     The code is left. Linked children stop, and then the destructors run: end.c.
+ *   paused     Between these two steps, for at most 1 s, the kept es_defer() functions run. The process is
+ *              doomed, and not ending. Only the end of that second cuts them off: defer.h.
  *   exited     The inbox is closed, the names are free, and links and monitors are notified: exited.h.
  *   gone       The slot is free for another process.
  *
@@ -27,6 +29,9 @@
  *   any before doomed    doomed     a return, es_exit(), a fault, or a memory limit    doom.c
  *   any signalled one    zombie     no interrupt has succeeded for 1 s: stranded       worker_threads.c
  *   doomed               ending     the code is left, and the stack starts again       end.c
+ *   ending               paused     a signal has left intact frames with es_defer()    end.c
+ *   paused               ending     the last function returns, a fault, or 1 s         end.c, defer.c
+ *   paused               zombie     a function is stuck in a library: stranded         worker_threads.c
  *   ending               zombie     a child has not stopped for 1 s                    end.c
  *   zombie               ending     the stuck call returns, or the last child is gone  stranded.c, lender.c
  *   ending               exited     the last destructor has returned                   end.c
@@ -39,6 +44,8 @@
  * I3  Each destructor runs once, and only when the process's code can no longer run. No kill interrupts it.
  * I4  A limit leaves no lock held, unless the holder keeps it for 30 s or reaches four times its memory.
  * I5  No kill is lost: each delay has a timer, or the watchdog.
+ * I6  A kept es_defer() function runs at most once: after the borrowers have stopped, before the
+ *     destructors, and only if the code was not interrupted.
  *
  * models/kill.pml checks these. The two delays stay separate because their rules differ: an overloaded holder
  * must be able to wait, and a process that was killed explicitly must not handle another message.
@@ -85,10 +92,27 @@ static inline bool esi_process_runs_defers(const struct esi_process *p)
     return p->is_deferring;
 }
 
-/* True in each later state too. */
+/* True in each later state too, except while `p` is paused. */
 static inline bool esi_process_is_ending(const struct esi_process *p)
 {
     return p->is_ending;
+}
+
+/* The es_defer() functions that an exit signal has found, in order. */
+enum esi_kept_defers {
+    ESI_KEPT_DEFERS_NONE,
+    ESI_KEPT_DEFERS_WAITING, /* their frames stay, and the end runs on another stack */
+    ESI_KEPT_DEFERS_STARTED, /* until the end resumes, even if they were cut off */
+};
+
+static inline enum esi_kept_defers esi_process_kept_defers(const struct esi_process *p)
+{
+    return p->extra ? (enum esi_kept_defers)p->extra->borrowers.kept_defers : ESI_KEPT_DEFERS_NONE;
+}
+
+static inline bool esi_process_is_paused(const struct esi_process *p)
+{
+    return !p->is_ending && esi_process_kept_defers(p) == ESI_KEPT_DEFERS_STARTED;
 }
 
 /* Is the code of `p` an es_defer() function or a destructor? That continues although `p` is doomed. */
@@ -142,14 +166,27 @@ static inline bool esi_process_is_killed_by_limit(const struct esi_process *p)
     return p->extra && p->extra->is_killed_by_limit;
 }
 
-/* Does `p`, which is ending, exit with normal, shutdown or {shutdown, _}, and was its code not interrupted? */
+/* Is it normal, shutdown or {shutdown, _}? */
+static inline bool esi_reason_is_orderly(es_term reason)
+{
+    if (es_tuple_size(reason) == 2)
+        return es_is(es_tuple_get(reason, 0), es_am_shutdown);
+    return es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown);
+}
+
+/* Does `p`, which is ending, exit with such a reason, and was its code not interrupted? */
 static inline bool esi_ends_in_order(const struct esi_process *p)
 {
-    if (p->is_faulted || p->was_interrupted)
-        return false;
-    if (es_tuple_size(p->reason) == 2)
-        return es_is(es_tuple_get(p->reason, 0), es_am_shutdown);
-    return es_is(p->reason, es_am_normal) || es_is(p->reason, es_am_shutdown);
+    return !p->is_faulted && !p->was_interrupted && esi_reason_is_orderly(p->reason);
+}
+
+/* Has an exit begun that `p` has not chosen, or whose reason is not orderly? True already in its terminate
+ * hook. `p` has its extra part. */
+static inline bool esi_process_exits_abnormally(const struct esi_process *p)
+{
+    if (p->extra->is_cut_short)
+        return true;
+    return p->is_doomed && !p->ends_itself && !es_is(p->reason, es_am_normal);
 }
 
 #endif

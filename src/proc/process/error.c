@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/character.h"
+#include "proc/process/end_change.h"
 #include "proc/process/error.h"
 
 __thread struct esi_thread_error esi_outside_error;
@@ -36,6 +37,7 @@ es_err esi_fail(struct esi_process *self, es_err error, const char *format, ...)
 void esi_explain_end(struct esi_process *self)
 {
     struct esi_process_extra *extra = self->extra;
+    esi_end_mark_failure(self);
     if (!extra || !extra->detail || extra->explanation)
         return;
     extra->explanation = esi_block_alloc(ESI_DETAIL_BYTES);

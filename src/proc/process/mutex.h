@@ -1,4 +1,4 @@
-/* proc/process/mutex.h - lists the mutexes that a process holds or waits for. */
+/* proc/process/mutex.h - the mutexes that a process holds or waits for. */
 #ifndef PROC_PROCESS_MUTEX_H
 #define PROC_PROCESS_MUTEX_H
 
@@ -15,5 +15,9 @@ struct esi_mutex_claim {
 
 /* Moves `*out`, which is zero at first, to the next claim of `p`. False: there is none. On behalf of `p`. */
 bool esi_mutex_claim_next(struct esi_process *p, struct esi_mutex_claim *out);
+
+/* If `self`, which is ending and has its extra part, was waiting for a mutex, it leaves that queue. The
+ * process itself, in the runtime. */
+void esi_mutex_stop_waiting(struct esi_process *self);
 
 #endif

@@ -71,8 +71,8 @@ static inline bool esi_stack_is_private(const struct esi_process *p)
     return !p->fiber.stack->is_abandoned && !esi_stack_may_be_lent(p);
 }
 
-/* As esi_fiber_restart() for the fiber of `p`. A stack that is not private stays as it is, if there is memory for
- * another one. On behalf of `p`. */
+/* As esi_fiber_restart() for the fiber of `p`. A stack that is not private, or has kept es_defer() functions,
+ * stays as it is, if there is memory for another one. On behalf of `p`. */
 void esi_stack_restart(struct esi_process *p, esi_fiber_entry *entry);
 
 /* Takes a stack of `p` on which nothing runs any more. `p` has its extra part. */

@@ -17,6 +17,7 @@
 #include "proc/libc/contended_locks.h"
 #include "proc/libc/locks.h"
 #include "proc/node/node.h"
+#include "proc/process/defer.h"
 #include "proc/process/end_state.h"
 #include "proc/process/limit_kill.h"
 #include "proc/schedule/address_wait.h"
@@ -52,6 +53,8 @@ static bool wait_must_exit(struct esi_process *self, bool is_independent)
         return false;
     if (esi_process_is_ending(self) || (esi_callers_find(self) & ESI_CALLER_LIBRARY))
         return false;
+    if (esi_process_is_paused(self))
+        return !esi_kept_defers_have_time(self);
     if (is_independent && esi_process_has_exceeded_limit(self)) /* the wait releases its last lock */
         return true;
     return esi_signals_must_end(self);

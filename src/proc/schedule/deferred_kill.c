@@ -5,6 +5,7 @@
 #include "platform/thread_clock.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
+#include "proc/process/defer.h"
 #include "proc/process/end_state.h"
 #include "proc/process/limit_kill.h"
 #include "proc/schedule/library_wait.h"
@@ -121,7 +122,7 @@ void esi_kill_defer_resume(struct esi_worker *w, struct esi_process *p)
 bool esi_kill_is_pending(struct esi_process *p)
 {
     if (esi_process_is_doomed(p))
-        return true;
+        return !esi_kept_defers_have_time(p);
     esi_exit_signal_forget(p);
     if (esi_signals_must_end(p))
         return true;
