@@ -152,6 +152,10 @@ class Comparison:
         self.rows, self.used = rows, set()
 
     def is_same(self, case, erlang, engset):
+        """A line is None if that side has no such step."""
+        if not engset:
+            return False
+        erlang = erlang or engset._replace(answer='-')
         if erlang[:3] != engset[:3]:
             return False
         if erlang.answer == engset.answer:
@@ -189,7 +193,7 @@ class Comparison:
         if engset is None:
             return f'on Engset: {complaint}'
         pairs = aligned(erlang, engset)
-        marks = [bool(left and right and self.is_same(case, left, right)) for left, right in pairs]
+        marks = [self.is_same(case, left, right) for left, right in pairs]
         return '' if all(marks) else side_by_side(pairs, marks)
 
 
@@ -242,7 +246,7 @@ def compare_all(comparison, erlang, worlds, show):
             print(f'{key[0]} {key[1]}: {", ".join(where)}\n{fault}\n')
         if show:
             pairs = aligned(outcome(erlang[key])[0] or [], outcome(worlds[0][1][key])[0] or [])
-            print(f'{key[0]} {key[1]}\n{side_by_side(pairs, [bool(a and b and comparison.is_same(key[0], a, b)) for a, b in pairs])}\n')
+            print(f'{key[0]} {key[1]}\n{side_by_side(pairs, [comparison.is_same(key[0], a, b) for a, b in pairs])}\n')
         rounds = min(len(erlang[key]), *(len(scenarios.get(key, [])) for _, scenarios in worlds))
         possible = [(seen(side[key], 'may '), len(side[key])) for _, side in [('Erlang', erlang)] + worlds if key in side]
         if any(count for count, _ in possible):
