@@ -4,8 +4,12 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include "base/shadow.h"
 #include "expect.h"
 #include "outcome.h"
+#include "proc/process/defer.h"
+#include "proc/process/limit_kill.h"
+#include "proc/schedule/schedule.h"
 
 ES_ATOMS(ready, boom);
 
@@ -39,6 +43,14 @@ static int64_t signal_when_ready(void (*body)(es_term), int argument, es_atom re
     es_send_exit(pid, reason);
     return took_ms(EXPECT(got_down(monitor, pid, es_atom_equal(reason, es_am_kill) ? es_am_killed : reason)));
 }
+
+static void play_with_interrupts(void (*body)(void))
+{
+    if (ESI_TSAN)
+        skip_since("ThreadSanitizer delays the signal that interrupts a computation");
+    play_real(body);
+}
+#define INTERRUPT_STORY(name) STORY_WITH(name, 1, "", play_with_interrupts)
 
 static int int_of(es_term argument)
 {
@@ -127,7 +139,7 @@ static void computes(es_term unused)
         continue;
 }
 
-REAL_STORY(interrupted_code_runs_no_function, 1, "")
+INTERRUPT_STORY(interrupted_code_runs_no_function)
 {
     begin();
     es_ref monitor;
@@ -141,6 +153,8 @@ REAL_STORY(interrupted_code_runs_no_function, 1, "")
     EXPECT_TEXT(trace, "ro");
 }
 
+/* Sanitizers must see each jump, and clang has the builtin only on some processors. */
+#if defined(__x86_64__) && !ESI_ASAN && !ESI_TSAN
 static void *jump_target[5];
 
 static __attribute__((noinline)) void jumps_unseen(void)
@@ -153,8 +167,10 @@ static void waits_after_jump(es_term unused)
 {
     (void)unused;
     es_defer(note, "a");
-    if (!ESI_ASAN && !ESI_TSAN && !__builtin_setjmp(jump_target)) /* they must see each jump */
-        jumps_unseen();
+    if (!esi_shadow_is_on()) {
+        if (!__builtin_setjmp(jump_target))
+            jumps_unseen();
+    }
     es_send(tester, ready);
     waits();
 }
@@ -165,6 +181,7 @@ SIMULATED_STORY(a_block_that_a_jump_has_left_runs_no_function, "")
     signal_when_ready(waits_after_jump, 0, es_am_kill);
     EXPECT_TEXT(trace, "a");
 }
+#endif
 
 /* ---- children ---- */
 
@@ -304,7 +321,7 @@ static void await_waiting(es_pid pid)
         es_sleep(1);
 }
 
-REAL_STORY(only_the_end_of_the_second_interrupts_a_function_that_computes, 1, "")
+INTERRUPT_STORY(only_the_end_of_the_second_interrupts_a_function_that_computes)
 {
     be_quiet();
     begin();
@@ -354,6 +371,32 @@ SIMULATED_STORY(further_signals_do_not_shorten_the_second_and_destructors_have_n
     es_send_exit(pid, es_am_kill);
     wait_for_end(pid);
     EXPECT_TEXT(trace, "do");
+}
+
+/* The two kills of an HTTP handler, which cut off the functions of es_exit(). */
+static void kill_handler(es_pid pid, bool is_limit)
+{
+    esi_enter();
+    if (is_limit)
+        EXPECT(esi_limit_kill_send(pid.id));
+    else
+        esi_defers_cancel(pid.id);
+    esi_leave();
+}
+
+SIMULATED_STORY(the_kill_of_a_handler_or_a_limit_leaves_the_functions_their_second, "")
+{
+    for (int way = 0; way < 4; way++) {
+        begin();
+        es_ref monitor;
+        const es_pid pid = es_spawn_monitor(&monitor, defers_slowly, 0);
+        EXPECT(got(ready));
+        kill_handler(pid, way / 2);
+        es_sleep(100);
+        kill_handler(pid, way % 2);
+        EXPECT(got_down(monitor, pid, es_am_killed));
+        EXPECT_TEXT(trace, "do");
+    }
 }
 
 /* ---- a function repeats the wait of its process ---- */
