@@ -58,7 +58,7 @@ configure_file("${build}/cmake/engsetConfig.cmake" "${prefix}/${libdir}/cmake/en
 include("${prefix}/${libdir}/cmake/engset/engsetConfig.cmake")
 
 set(targets engset::engset engset::static engset::command)
-foreach(target engset::tls engset::http engset::sql engset::guarded)
+foreach(target engset::tls engset::http engset::fetch engset::sql engset::guarded)
   if(TARGET ${target})
     list(APPEND targets ${target})
   endif()

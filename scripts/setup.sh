@@ -22,6 +22,7 @@ build|pkg-config|cmd pkg-config|required|finds libraries
 build|python3|cmd python3|required|Meson and the demo run on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
 build|libllhttp-dev|llhttp|optional|HTTP and WebSocket: libengset-http
+build|libcurl4-openssl-dev|module libcurl|optional|the HTTP client: libengset-fetch
 build|libsqlite3-dev|file /usr/include/sqlite3.h|optional|entities in a file, and queries: libengset-sqlite, libengset-sql
 build|libpq-dev|module libpq|optional|entities in PostgreSQL, and queries: libengset-postgres, libengset-sql
 build|libjansson-dev|file /usr/include/jansson.h|optional|the subcommands that watch a running node
@@ -93,7 +94,6 @@ test-all|libxml2-dev|module libxml-2.0|optional|a library that must survive its 
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
 test-all|haproxy|cmd /usr/sbin/haproxy|optional|sends PROXY headers to a listener
 test-all|libhiredis-dev|module hiredis|optional|a library that must wait without a thread
-test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread; the webhooks of the template entities
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 test-long|python3-yaml|file /usr/lib/python3/dist-packages/yaml|optional|reads the manifests of the template entities
@@ -115,7 +115,6 @@ bench|redis-server|cmd redis-server|optional|Redis, to compare with
 bench|libpq-dev|module libpq|optional|a library whose calls are measured
 bench|postgresql|postgres|optional|the database of entities, and pgbench to compare with
 bench|libhiredis-dev|module hiredis|optional|a library whose calls are measured
-bench|libcurl4-openssl-dev|module libcurl|optional|a library whose calls are measured
 bench|wrk|cmd wrk|optional|the load on libengset-http
 bench|nginx|cmd /usr/sbin/nginx|optional|nginx, to compare with; the benchmarks do not need the service that Debian starts
 bench|golang-go|cmd go|optional|Go, to compare with
@@ -132,6 +131,7 @@ bare|mmdebstrap|cmd mmdebstrap|required|makes a bare Debian in a folder
 bare|git|cmd git|required|puts the sources there
 package|libssl-dev|file /usr/include/openssl/ssl.h|required|the package libengset-tls
 package|libllhttp-dev|llhttp|required|the package libengset-http
+package|libcurl4-openssl-dev|module libcurl|required|the package libengset-fetch
 package|libsqlite3-dev|file /usr/include/sqlite3.h|required|the package libengset-sqlite
 package|libpq-dev|module libpq|required|the package libengset-postgres
 package|libdw-dev|file /usr/include/elfutils/libdw.h|required|the package engset

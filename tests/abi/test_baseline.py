@@ -20,7 +20,7 @@ VALUES = '''es_address es_answer es_args es_atom es_bin es_child es_event es_eve
     es_queue es_ref es_request es_response es_shared_bin es_started es_step es_task es_term esi_argument esi_bind_type esi_cell
     esi_wanted'''
 ROWS = '''es_child_limit es_contract_field es_contract_level es_contract_message es_contract_place es_contract_state es_contract_step
-    es_contract_type es_http_route es_phase es_struct_descriptor esi_application_link esi_conversion esi_enumerators esi_guard esi_listener_tls
+    es_contract_type es_fetch_header es_http_route es_phase es_struct_descriptor esi_application_link esi_conversion esi_enumerators esi_guard esi_listener_tls
     esi_struct_entry'''
 ARGUMENTS = 'es_interface_request es_log_field esi_binding esi_cleanup esi_defer esi_ends esi_ends_field esi_old_values esi_piece esi_segment'
 

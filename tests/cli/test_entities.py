@@ -4,7 +4,6 @@
 The first two arguments are those of test_new.py. The class Kubernetes runs in its own network namespace."""
 import collections
 import contextlib
-import ctypes.util
 import http.server
 import itertools
 import json
@@ -70,17 +69,13 @@ class Receiver(http.server.ThreadingHTTPServer):
                 self.send_header('Content-Length', '0')
                 self.end_headers()
 
-        def finish(self):
-            self.server.closed.add(self.client_address)
-            super().finish()
-
         def log_message(self, *_):
             pass
 
     def __init__(self, address, status_of):
         super().__init__((address, 0), self.Handler)
         self.status_of, self.attempts, self.confirmed = status_of, collections.defaultdict(list), set()
-        self.clients, self.closed = set(), set()
+        self.clients = set()
         self.url = f'http://{address}:{self.server_port}/paid'
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -119,21 +114,12 @@ class Sqlite(test_new.Installed):
         self.assertEqual(json.loads(self.ask('PUT', f'/orders/{"x" * 64}', json.dumps({'item': item, 'cents': 2**63 - 1}))[1]),
                          {'id': 'x' * 64, 'item': item, 'cents': 2**63 - 1, 'paid': False, 'notified': False})
 
-    def check_gnutls_flavour(self):
-        """The project's test starts the application. Other LDLIBS only link it again."""
-        with self.subTest('GnuTLS'):
-            if not ctypes.util.find_library('curl-gnutls'):
-                self.skipTest('libcurl3-gnutls is not installed')
-            self.shell('make test SEEDS=1 LDLIBS="-Wl,--as-needed -l:libcurl-gnutls.so.4"')
-            self.assertEqual(re.findall(r'libcurl[\w.-]*', self.shell('readelf --dynamic build/test-guarded')), ['libcurl-gnutls.so.4'])
-
     def test_the_readme_holds_and_a_webhook_survives_a_kill(self):
         link_system_headers()
         self.port = reserve_port()
         self.make_project('web-shop --template entities')
         self.env['CFLAGS'] = '-g -Wall -Wextra -Wno-unused-parameter'
         self.assertIn(f'{SEEDS} seeds passed', self.shell(f'make test SEEDS={SEEDS}'))
-        self.check_gnutls_flavour()
         self.shell('make release')
         node = self.serve()
         self.follow_readme(('8080', str(self.port)), 'orders')
@@ -179,7 +165,7 @@ class Sqlite(test_new.Installed):
         self.shell('rm fail')
         node.soon(lambda: order_count() == 5)
 
-    def test_a_worker_keeps_its_connection_through_an_upgrade_and_a_purge_and_repeats_no_webhook(self):
+    def test_the_node_keeps_its_connection_through_an_upgrade_and_a_purge_and_repeats_no_webhook(self):
         link_system_headers()
         self.port = reserve_port()
         self.make_project('web-shop --template entities')
@@ -211,8 +197,8 @@ class Sqlite(test_new.Installed):
         self.assertEqual(len(receiver.clients), 1)
         [worker] = re.findall(r'^(<\S+) .*sender_server', self.shell('engset ps web_shop --limit 1000'), re.M)
         self.shell(f'engset kill web_shop "{worker}"')
-        node.soon(lambda: receiver.closed == receiver.clients)
         pay('d'), await_idle('d')
+        self.assertEqual(len(receiver.clients), 1)
         self.assertEqual(len(receiver.clients), 2)
         self.check_report_during_and_after_a_failing_count(node)
         self.assertNotRegex(node.log(), 'crashed|leak')

@@ -67,7 +67,7 @@ prints 'Setting up libengset-dev' \
 block c docs/tutorial/5-links.md >hello.c
 block text docs/tutorial/5-links.md >expected
 # Each library, shared and static, has what it needs to be linked.
-for library in engset-tls engset-http engset-sqlite engset-postgres engset-sql engset-preempt engset-guarded '--static engset'; do
+for library in engset-tls engset-http engset-fetch engset-sqlite engset-postgres engset-sql engset-preempt engset-guarded '--static engset'; do
     # shellcheck disable=SC2046,SC2086
     cc hello.c $(pkg-config --cflags --libs $library) $([ "${library#--}" = "$library" ] || echo -static) -o hello
     ./hello >printed 2>report || fail "the program failed with $library: $(cat report)"

@@ -70,7 +70,7 @@ class Engset:
 
     @classmethod
     def built(cls, build):
-        return cls(build / 'src/cli/engset', build / 'meson-uninstalled', [build / 'src' / part for part in ('', 'http', 'sql', 'tls')])
+        return cls(build / 'src/cli/engset', build / 'meson-uninstalled', [build / 'src' / part for part in ('', 'fetch', 'http', 'sql', 'tls')])
 
     def flags(self, packages):
         """None: a package is missing."""

@@ -2,7 +2,7 @@
 
 Installs this build into a folder of its own and builds tests/source/consumer there with plain cc and pkg-config,
 shared and static, with CMake, and with Meson's dependency(). Each result must run. examples/processes/hello.c, once it is there,
-is built the same ways; libengset-tls, -http and -sql, if they were built, with pkg-config and CMake; both from the build alone, too. A program with a
+is built the same ways; libengset-tls, -http, -sql and -fetch, if they were built, with pkg-config and CMake; both from the build alone, too. A program with a
 contract is built with make, CMake and Meson, and so are the versions of a module, which the installed command runs,
 and a guarded program.
 The sources must also configure with every optional feature off; `scripts/test.sh minimal` builds them so, as a subproject.
@@ -246,9 +246,9 @@ def check_uninstalled(root, build, temp, env):
     """From the build, without installing: pkg-config takes NAME-uninstalled.pc by itself."""
     env = {k: v for k, v in env.items() if k != 'PKG_CONFIG_SYSROOT_DIR'}
     env.update(PKG_CONFIG_PATH=str(build / 'meson-uninstalled'))
-    libraries = f'{build}/src:{build}/src/tls:{build}/src/http:{build}/src/sql'
+    libraries = f'{build}/src:{build}/src/tls:{build}/src/http:{build}/src/sql:{build}/src/fetch'
     for name, source in (('engset', 'consumer.c'), ('engset-tls', 'consumer_tls.c'), ('engset-http', 'consumer_http.c'),
-                         ('engset-sql', 'consumer_sql.c')):
+                         ('engset-sql', 'consumer_sql.c'), ('engset-fetch', 'consumer_fetch.c')):
         if not (build / 'meson-uninstalled' / f'{name}-uninstalled.pc').exists():
             continue
         flags = must(f'pkg-config {name}', 'pkg-config', '--cflags', '--libs', name, env=env).split()
@@ -287,7 +287,7 @@ def main():
                     check(source, work, env, libraries)
                 except Failed as fault:
                     faults.append(str(fault))
-        for beside in (each for each in ('tls', 'http', 'sql') if (found[0].parent / f'engset-{each}.pc').exists()):
+        for beside in (each for each in ('tls', 'http', 'sql', 'fetch') if (found[0].parent / f'engset-{each}.pc').exists()):
             looked_at += 1
             try:
                 check_beside(beside, root / 'tests' / 'source' / f'consumer_{beside}.c', temp, env, libraries)

@@ -74,6 +74,8 @@ if __name__ == '__main__':
         shown |= exported(sql)
     else:
         promised = {name for name in promised if '_sql_' not in name}
+    fetch = build / 'src' / 'fetch' / 'libengset-fetch.so'
+    shown |= exported(fetch) if fetch.exists() else {'es_fetch'}
     faults = faults_of_tls
     faults += [f'{name} is exported, but no public header declares it with ES_API' for name in sorted(shown - promised)]
     faults += [f'{name} is declared with ES_API, but the library does not have it' for name in sorted(promised - shown)]

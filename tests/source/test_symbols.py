@@ -75,7 +75,7 @@ def main() -> None:
     coming = 'ENGSET_' + version.rpartition('.')[0]
     # The names of libengset-guarded take the place of libc's and the sanitizer's, and with a version they would not.
     faults = version_faults(root, [library for library in shared if 'guarded' not in library.name], coming)
-    for script in ('src/engset.map', 'src/tls/engset-tls.map', 'src/http/engset-http.map'):
+    for script in ('src/engset.map', 'src/tls/engset-tls.map', 'src/http/engset-http.map', 'src/fetch/engset-fetch.map'):
         faults += script_faults(root / script, coming)
     faults += script_faults(root / 'src/sql/engset-sql.map', coming)
     for library in shared:

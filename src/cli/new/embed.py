@@ -64,7 +64,7 @@ ENTITIES = WEB | {f'src/{name}': [f'entities/{name}']
                   for name in ('application.c', 'json.c', 'order.c', 'orders.h', 'report.c', 'routes.c', 'webhook.c')} | {
     '.dockerignore': ['common/dockerignore', 'entities/dockerignore'],
     '.gitignore': ['common/gitignore', 'http/gitignore', 'entities/gitignore'],
-    'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'entities/build.docker', 'common/image.docker',
+    'Dockerfile': ['common/build.docker', 'http/build.docker', 'entities/build.docker', 'common/install.docker', 'common/image.docker',
                    'entities/image.docker', 'http/image.docker', 'common/start.docker'],
     'Makefile': ['common/project.mk', 'entities/libraries.mk', 'common/include.mk', 'entities/seeds.mk'],
     'README.md': ['entities/start.md', 'http/metrics.md', 'common/deploy.md', 'common/service.md', 'entities/kubernetes.md'],

@@ -1,2 +1,2 @@
 # The libraries, by their names in pkg-config. Add yours.
-LIBRARIES = engset-http jansson libcurl
+LIBRARIES = engset-http engset-fetch jansson

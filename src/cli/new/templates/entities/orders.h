@@ -32,9 +32,7 @@ extern const es_behaviour orders, report, webhooks, web;
 void webhook_start(es_term id, const order *paid);
 
 /* Sends a POST, and returns whether the receiver has confirmed it. The simulated test replaces it. */
-extern bool (*webhook_post)(void *curl, const char *url, const char *key, const char *body);
-
-es_err webhook_setup(void);
+extern bool (*webhook_post)(const char *url, const char *key, const char *body);
 
 /* As json_pack() of jansson, but returns a line of JSON. The process owns it until es_free(), or its exit. */
 char *encode_json(const char *format, ...);

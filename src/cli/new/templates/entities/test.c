@@ -24,8 +24,8 @@ static void require(bool condition, const char *promise, const char *found)
     es_halt(1);
 }
 
-/* Replaces libcurl. It rejects the first attempt for each order. */
-static bool receiver_post(void *curl, const char *url, const char *key, const char *body)
+/* Replaces es_fetch(). It rejects the first attempt for each order. */
+static bool receiver_post(const char *url, const char *key, const char *body)
 {
     const char *id = strstr(body, "\"id\":\"");
     const int number = atoi(id + strlen("\"id\":\""));
