@@ -7,10 +7,10 @@
 
 enum { TIMEOUT_MS = 30000, BODY_BYTES_MAX = 16 << 20, STACK_BYTES = 512 << 10 };
 
-/* curl_easy_init() would do this, but not safely in several threads. If it fails, so does each of those calls. */
+/* curl_easy_init() would do this, but not safely in several threads. */
 __attribute__((constructor)) static void fetch_init(void)
 {
-    curl_global_init(CURL_GLOBAL_DEFAULT);
+    (void)curl_global_init(CURL_GLOBAL_DEFAULT); /* after a failure, each of those calls tries again */
 }
 
 static es_err fetch_step(void (*step)(void *), struct esi_fetch_transfer *t)

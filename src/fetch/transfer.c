@@ -85,9 +85,10 @@ static size_t transfer_append(char *data, size_t, size_t bytes, void *argument)
 static void transfer_take_session(struct esi_fetch_transfer *t)
 {
     char *scheme = NULL, *host = NULL, *port = NULL, *origin = NULL;
-    curl_url_get(t->url, CURLUPART_SCHEME, &scheme, 0);
-    curl_url_get(t->url, CURLUPART_HOST, &host, 0);
-    curl_url_get(t->url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT);
+    /* A failure leaves the part NULL. */
+    (void)curl_url_get(t->url, CURLUPART_SCHEME, &scheme, 0);
+    (void)curl_url_get(t->url, CURLUPART_HOST, &host, 0);
+    (void)curl_url_get(t->url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT);
     if (scheme && strcmp(scheme, "http") != 0 && strcmp(scheme, "https") != 0) {
         transfer_fail(t, ES_EINVAL, ".url must begin with http:// or https://");
     } else if (scheme && host && port && asprintf(&origin, "%s://%s:%s", scheme, host, port) >= 0) {

@@ -200,6 +200,10 @@ class Client(unittest.TestCase):
         self.assertRegex(self.fetch('http://127.0.0.1:1/echo'), r'^ES_OK\|200')
         self.assertEqual(self.server.requests[0][1], 'http://127.0.0.1:1/echo')
 
+    def test_a_simulated_world_sends_nothing(self):
+        self.start(ES_SIM='1', ES_SIM_FAULTS='none')
+        self.assertRegex(self.fetch('/echo'), r'^ES_EINVAL\|.*simulated')
+
     def test_callers_wait_without_threads_and_leave_few_connections(self):
         self.start_callers(100, self.server.url + '/hold')
         soon(lambda: len(self.server.requests) == 100)

@@ -36,6 +36,9 @@ CANNOT_FAIL: dict[str, str] = {
         PQclear PQconninfoFree PQfinish PQsetNoticeProcessor sqlite3_bind_int sqlite3_busy_timeout sqlite3_finalize sqlite3_reset
         PQfreeCancel PQfreemem sqlite3_busy_handler sqlite3_close_v2 sqlite3_commit_hook sqlite3_progress_handler sqlite3_set_authorizer
         sqlite3_sleep sqlite3_value_free''',
+    "libcurl's own: gives no failure, or only one for a wrong argument; an option that copies a string is checked": '''
+        curl_easy_cleanup curl_easy_getinfo curl_easy_setopt curl_free curl_multi_cleanup curl_multi_remove_handle curl_multi_setopt
+        curl_multi_timeout curl_slist_free_all curl_url_cleanup''',
     'Linux always succeeds': 'sched_yield',
     "OpenSSL's own: gives no failure, or only one for a wrong argument": '''
         BIO_free BIO_meth_set_ctrl BIO_meth_set_destroy BIO_meth_set_read_ex BIO_meth_set_write_ex BIO_set_data BIO_set_init ERR_clear_error
