@@ -25,7 +25,7 @@ typedef struct es_fetch_header {
 typedef struct es_fetch_request {
     const char *method; /* NULL: "GET" */
     const char *url;    /* begins with http:// or https:// */
-    /* NULL: none. The library adds Host and Accept unless they are here, and always Content-Length. */
+    /* NULL: none. The library adds Host and Accept unless they are here, and Content-Length for a body. */
     const es_fetch_header *headers;
     es_bin body;           /* as in es_bytes(data, size) */
     int64_t timeout_ms;    /* for the whole call; 0: 30,000; ES_INFINITY: no limit */

@@ -1,9 +1,11 @@
 /* session.c - creates sessions, and keeps the idle ones. */
 #include "fetch/session.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 enum { IDLE_MAX = 64 };
 
@@ -74,7 +76,7 @@ static struct esi_fetch_session *idle_remove(size_t index)
     return session;
 }
 
-struct esi_fetch_session *esi_fetch_session_take(const char *origin)
+static struct esi_fetch_session *idle_take(const char *origin)
 {
     struct esi_fetch_session *session = NULL;
     pthread_mutex_lock(&idle.lock);
@@ -85,11 +87,26 @@ struct esi_fetch_session *esi_fetch_session_take(const char *origin)
         }
     }
     pthread_mutex_unlock(&idle.lock);
-    return session ?: session_open(origin);
+    return session;
 }
 
-void esi_fetch_session_give(struct esi_fetch_session *session)
+/* A server that ends an idle connection may first send a 408, or the alert of TLS. libcurl 7.88 then takes the connection
+ * for alive, and those bytes for the response to the next request. */
+struct esi_fetch_session *esi_fetch_session_take(const char *origin)
 {
+    struct esi_fetch_session *session;
+    while ((session = idle_take(origin))) {
+        char byte;
+        if (recv(session->idle_fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN)
+            return session;
+        esi_fetch_session_close(session);
+    }
+    return session_open(origin);
+}
+
+void esi_fetch_session_give(struct esi_fetch_session *session, curl_socket_t fd)
+{
+    session->idle_fd = fd;
     pthread_mutex_lock(&idle.lock);
     struct esi_fetch_session *oldest = idle.count == IDLE_MAX ? idle_remove(0) : NULL;
     idle.all[idle.count++] = session;

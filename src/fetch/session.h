@@ -13,6 +13,7 @@ enum { ESI_FETCH_SOCKETS_MAX = 16 };
 
 struct esi_fetch_session {
     CURLM *multi;
+    curl_socket_t idle_fd;                        /* of its connection, between two transfers */
     struct pollfd sockets[ESI_FETCH_SOCKETS_MAX]; /* what libcurl waits for; a free entry has the fd -1 */
     char origin[];                                /* scheme://host:port */
 };
@@ -20,8 +21,8 @@ struct esi_fetch_session {
 /* Returns the newest idle session for `origin`, or a new one. NULL: there is no memory or no descriptor. */
 struct esi_fetch_session *esi_fetch_session_take(const char *origin);
 
-/* Keeps a session that has no transfer, and closes the oldest one if too many are idle. */
-void esi_fetch_session_give(struct esi_fetch_session *session);
+/* Keeps a session whose transfer has left the connection `fd` open, and closes the oldest one if too many are idle. */
+void esi_fetch_session_give(struct esi_fetch_session *session, curl_socket_t fd);
 
 void esi_fetch_session_close(struct esi_fetch_session *session);
 

@@ -2,6 +2,8 @@
 #include "fetch/transfer.h"
 
 #include <assert.h>
+#include <glob.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -126,18 +128,29 @@ static bool transfer_add_headers(struct esi_fetch_transfer *t)
     return transfer_add_line(t, "Content-Type:") && transfer_add_line(t, "Expect:");
 }
 
-/* The bundle of all authorities takes OpenSSL tens of milliseconds for each connection. From their directory it reads
- * only the one that it needs. */
+/* A minimal image may have only the bundle of authorities, without a link for each. */
+static bool easy_has_authority_links(CURL *easy)
+{
+    static _Atomic(bool) has_found;
+    char *directory = NULL, pattern[PATH_MAX];
+    curl_easy_getinfo(easy, CURLINFO_CAPATH, &directory);
+    if (has_found || !directory)
+        return has_found;
+    snprintf(pattern, sizeof pattern, "%s/*.0", directory);
+    glob_t links;
+    has_found = glob(pattern, GLOB_NOSORT, NULL, &links) == 0;
+    globfree(&links);
+    return has_found;
+}
+
+/* The bundle takes OpenSSL tens of milliseconds for each connection. From the directory it reads only the authority
+ * that it needs. */
 static CURLcode easy_set_authorities(CURL *easy)
 {
     const char *file = secure_getenv("SSL_CERT_FILE");
-    if (file && file[0]) {
-        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    if (file && file[0])
         return curl_easy_setopt(easy, CURLOPT_CAINFO, file);
-    }
-    char *directory = NULL;
-    curl_easy_getinfo(easy, CURLINFO_CAPATH, &directory);
-    return directory ? curl_easy_setopt(easy, CURLOPT_CAINFO, NULL) : CURLE_OK;
+    return easy_has_authority_links(easy) ? curl_easy_setopt(easy, CURLOPT_CAINFO, NULL) : CURLE_OK;
 }
 
 /* False: there is no memory. Only an option that copies a string can fail. */
@@ -281,6 +294,9 @@ void esi_fetch_transfer_begin(void *transfer)
 void esi_fetch_transfer_end(void *transfer)
 {
     struct esi_fetch_transfer *t = transfer;
+    curl_socket_t open_fd = CURL_SOCKET_BAD;
+    if (t->status)
+        curl_easy_getinfo(t->easy, CURLINFO_ACTIVESOCKET, &open_fd);
     if (t->session)
         curl_multi_remove_handle(t->session->multi, t->easy);
     curl_easy_cleanup(t->easy);
@@ -289,8 +305,8 @@ void esi_fetch_transfer_end(void *transfer)
     for (size_t i = 0; i < t->header_count; i++)
         free((char *)t->headers[i].name);
     free(t->body);
-    if (t->status)
-        esi_fetch_session_give(t->session);
+    if (open_fd != CURL_SOCKET_BAD)
+        esi_fetch_session_give(t->session, open_fd);
     else if (t->session)
         esi_fetch_session_close(t->session);
     *t = (struct esi_fetch_transfer){0}; /* a kill may run this step again */

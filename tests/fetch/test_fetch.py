@@ -3,6 +3,7 @@ import contextlib
 import http.server
 import os
 import pathlib
+import queue
 import socket
 import ssl
 import sys
@@ -23,6 +24,7 @@ LONG_MS = PATIENCE_S * 1000
 
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = 'HTTP/1.1'
+    disable_nagle_algorithm = True
 
     def respond(self, status=200, body=b'', headers=()):
         self.send_response_only(status)
@@ -42,6 +44,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif action == 'raw':
             self.wfile.write(self.server.raw)
             self.close_connection = True
+        elif action == 'last':
+            self.respond()
+            self.server.last_words.get()(self.connection)
+            self.close_connection = True
+            self.server.last_words.task_done()
         elif action == 'hold':
             self.server.may_respond.wait(PATIENCE_S)
             self.respond()
@@ -77,6 +84,12 @@ class Server(http.server.ThreadingHTTPServer):
         self.may_respond.set()
         self.shutdown()
         self.server_close()
+
+
+def send_close_notify(connection):
+    connection.setblocking(False)
+    with contextlib.suppress(ssl.SSLWantReadError):
+        connection.unwrap()
 
 
 def term(value):
@@ -160,12 +173,18 @@ class Client(unittest.TestCase):
             self.assertEqual(self.fetch(f'/crash/{method}', method).split('|')[0], result, method)
             self.assertEqual([request[1] for request in self.server.requests].count(f'/crash/{method}'), count, method)
 
-    def test_a_post_takes_a_new_connection_if_the_server_has_closed_the_idle_one(self):
-        self.server.raw = b'HTTP/1.1 204 OK\r\n\r\n'
-        self.assertEqual(self.fetch('/raw'), 'ES_OK|204|0|')
-        soon(lambda: not any(' 01 ' in line for line in pathlib.Path('/proc/net/tcp').read_text().splitlines()
-                             if f':{self.server.server_port:04X} ' in line))
-        self.assertEqual(self.fetch('/echo', 'POST', body='a'), 'ES_OK|200|1|a|content-length=1')
+    def test_a_post_takes_a_new_connection_if_the_server_has_ended_the_idle_one(self):
+        runner.need('openssl')
+        secure, certificate = self.secure_server()
+        self.start(SSL_CERT_FILE=certificate)
+        timeout = b'HTTP/1.1 408 Request Timeout\r\nContent-Length: 0\r\n\r\n'
+        for server, end in (self.server, lambda connection: connection.shutdown(socket.SHUT_WR)), \
+                (self.server, lambda connection: connection.sendall(timeout)), (secure, send_close_notify):
+            server.last_words = queue.Queue()
+            self.assertRegex(self.fetch(server.url + '/last'), r'^ES_OK\|200')
+            server.last_words.put(end)
+            server.last_words.join()
+            self.assertEqual(self.fetch(server.url + '/echo', 'POST', body='a'), 'ES_OK|200|1|a|content-length=1')
 
     def test_each_failure_has_its_error_and_names_only_the_origin(self):
         with socket.socket() as unused:

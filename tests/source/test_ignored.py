@@ -17,7 +17,7 @@ import source_tree
 
 # Reason -> functions.
 CANNOT_FAIL: dict[str, str] = {
-    'gives no failure': '_exit abort dl_iterate_phdr exit explicit_bzero free freeaddrinfo freeifaddrs freelocale longjmp memcpy memmove memset pthread_exit qsort qsort_r siglongjmp stpcpy strcpy '
+    'gives no failure': '_exit abort dl_iterate_phdr exit explicit_bzero free freeaddrinfo freeifaddrs freelocale globfree longjmp memcpy memmove memset pthread_exit qsort qsort_r siglongjmp stpcpy strcpy '
                         'strncpy strtoull tdestroy thrd_exit umask __chk_fail __pthread_register_cancel __pthread_unregister_cancel _pthread_cleanup_pop _pthread_cleanup_push',
     'cuts what is too long, and always ends it': 'snprintf vsnprintf',
     'its descriptor, folder or library is open, and is closed whatever it says': 'close closedir dlclose',
