@@ -1,6 +1,7 @@
 /* kept_defers.c - es_defer() functions after an exit signal, and an unlock during an abnormal exit. */
 #include <engset.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -51,6 +52,13 @@ static void play_with_interrupts(void (*body)(void))
     play_real(body);
 }
 #define INTERRUPT_STORY(name) STORY_WITH(name, 1, "", play_with_interrupts)
+
+/* Returns when `pid` waits. */
+static void await_waiting(es_pid pid)
+{
+    for (es_info info; es_process_info(pid, &info) && info.state != ES_STATE_WAITING;)
+        es_sleep(1);
+}
 
 static int int_of(es_term argument)
 {
@@ -151,6 +159,30 @@ INTERRUPT_STORY(interrupted_code_runs_no_function)
     while (trace_length < 2) /* it may have been stranded */
         es_sleep(1);
     EXPECT_TEXT(trace, "ro");
+}
+
+static pthread_mutex_t plain_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void holds_plain_lock(es_term unused)
+{
+    (void)unused;
+    pthread_mutex_lock(&plain_lock);
+    es_defer(pthread_mutex_unlock, &plain_lock);
+    es_send(tester, ready);
+    waits();
+}
+
+INTERRUPT_STORY(a_function_unlocks_a_pthread_mutex_on_the_thread_that_has_locked_it)
+{
+    begin();
+    es_ref monitor;
+    const es_pid pid = es_spawn_monitor(&monitor, holds_plain_lock, 0);
+    EXPECT(got(ready));
+    await_waiting(pid);
+    es_send_exit(pid, es_am_kill);
+    EXPECT(got_down(monitor, pid, es_am_killed));
+    if (EXPECT_INT(pthread_mutex_trylock(&plain_lock), 0))
+        pthread_mutex_unlock(&plain_lock);
 }
 
 /* Sanitizers must see each jump, and clang has the builtin only on some processors. */
@@ -312,13 +344,6 @@ static void defers_computation(es_term unused)
     es_defer(signals_while_it_computes, NULL);
     es_send(tester, ready);
     waits();
-}
-
-/* Returns when `pid` waits. */
-static void await_waiting(es_pid pid)
-{
-    for (es_info info; es_process_info(pid, &info) && info.state != ES_STATE_WAITING;)
-        es_sleep(1);
 }
 
 INTERRUPT_STORY(only_the_end_of_the_second_interrupts_a_function_that_computes)
