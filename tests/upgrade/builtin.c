@@ -43,23 +43,6 @@ TEST(a_version_in_the_executable_is_replaced_but_not_unloaded)
     remove_all(folder);
 }
 
-static void upgrades_to_an_isolated_child(void)
-{
-    release.builtin = &shop_application;
-    shop_switches()->isolates_in = 2;
-    EXPECT(opens() && UPGRADE("2") == ES_EINVAL && RUNS("1") && ANSWERS(till, edition, 1));
-    story_expect(PRINTS("an isolated child cannot be in a module"), command_output, __FILE__, __LINE__);
-    const es_child_spec own = {.id = "own", ES_START(porter_server), .isolated = true};
-    EXPECT(es_check_children(&(es_supervisor_spec){.children = &own, .child_count = 1}) == ES_OK);
-}
-
-TEST(an_isolated_child_in_a_module_is_refused_with_the_cause)
-{
-    folder_make();
-    play_real(upgrades_to_an_isolated_child);
-    remove_all(folder);
-}
-
 int main(void)
 {
     be_quiet();

@@ -24,6 +24,7 @@
 #include "upgrade/command/transition.h"
 #include "upgrade/convert/struct_message.h"
 #include "upgrade/switch/member_safe_point.h"
+#include "upgrade/load/for_child.h"
 #include "upgrade/load/setup.h"
 #include "upgrade/trial/alarm.h"
 #include "upgrade/release/attempts_io.h"
@@ -48,12 +49,21 @@ static const char *const opened_already = "release_open: this node has already o
 static _Atomic(bool) is_open;
 static bool is_in_run; /* es_release_run() knows whether a stop is clean */
 
+static const char *open_directory(void)
+{
+    return esi_release_options.folder;
+}
+
 static const struct esi_version_hooks version_hooks = {
     .declares = esi_version_declares,
     .is_current = esi_version_is_current,
     .is_next = esi_version_is_next,
     .name_at = esi_version_name_at,
     .is_in_module = esi_version_is_in_module,
+    .is_changing = esi_transition_is_open,
+    .directory = open_directory,
+    .send = esi_version_send,
+    .isolated_exited = esi_release_isolated_exited,
     .current = esi_version_current_of,
     .candidate = esi_version_candidate_of,
     .begins = esi_member_begins,

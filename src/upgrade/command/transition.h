@@ -28,6 +28,9 @@ es_err esi_transition_find_routes(const struct esi_version *from, const struct e
 /* The caller has set `change`, and the options of `plan`. */
 void esi_transition_open(struct esi_transition *t);
 
+/* Any thread. */
+bool esi_transition_is_open(void);
+
 /* Surveys the node, and replaces the plan. The errors are those of esi_changeover_run(). */
 es_err esi_transition_plan(struct esi_transition *t);
 

@@ -8,6 +8,7 @@
 #include <engset/http.h>
 #include <engset/pool.h>
 #include "base/removed_field.h"
+#include "behaviour/pool_spec.h"
 #include "listener/http_hooks.h"
 #include "platform/stack.h"
 
@@ -45,6 +46,12 @@ static bool part_has_removed_field(const struct esi_part *part)
     }
 }
 
+bool esi_part_is_isolated_pool(const struct esi_part *part)
+{
+    return part->kind == ESI_PART_POOL &&
+           ((const es_pool_spec *)((const es_behaviour *)part->what)->calls)->isolated;
+}
+
 es_err esi_specs_check_part(const struct esi_part *part)
 {
     if (part_has_removed_field(part))
@@ -56,6 +63,8 @@ es_err esi_specs_check_part(const struct esi_part *part)
         return es_fail(ES_EINVAL, "pool %s needs .worker", part->name);
     if (spec->stack_size_bytes > ESI_STACK_MAX)
         return es_fail(ES_EINVAL, "pool %s: " ESI_STACK_TOO_LARGE, part->name);
+    if (esi_pool_why_not(spec))
+        return es_fail(ES_EINVAL, "pool %s: %s", part->name, esi_pool_why_not(spec));
     return ES_OK;
 }
 

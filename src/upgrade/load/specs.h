@@ -8,4 +8,7 @@
 ES_CHECKED es_err esi_specs_check_part(const struct esi_part *part);
 ES_CHECKED es_err esi_specs_check_application(const es_application *application);
 
+/* Is it an ES_POOL() with .isolated? */
+bool esi_part_is_isolated_pool(const struct esi_part *part);
+
 #endif

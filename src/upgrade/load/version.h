@@ -24,6 +24,7 @@ struct esi_version {
     bool has_way_back;  /* the versions between it and the known good one were loaded with it */
     bool is_unchecked;  /* the operator has vouched for the layouts on the way back from it */
     bool has_run;       /* it was current or a candidate, so its static variables may have changed */
+    bool may_send;      /* its files are open; under the lock of for_child.h */
     struct esi_setup_runs setup;
     int64_t inherited_setup; /* it may use what the runs of .setup up to this number have created */
     const es_application *application;

@@ -99,23 +99,38 @@ static enum esi_read_time settings_time_of_read(const struct esi_gen *gen)
                                                                                             : ESI_READ_LATER;
 }
 
-static void settings_note_read(const char *name, es_atom key, struct esi_setting_rule rule)
+static void settings_add_read(const char *name, es_atom key, struct esi_setting_rule rule, es_atom version,
+                              es_atom behaviour, enum esi_read_time time)
 {
-    const struct esi_version *current = esi_version_current,
-                             *version = settings_version_of_caller() ?: current;
-    const struct esi_gen *gen = esi_gen_self();
+    const struct esi_version *current = esi_version_current;
     if (!current)
         return;
     const struct esi_setting_read read = {
         .application = {esi_value_of_name(name)},
         .key = key,
-        .behaviour = {gen ? esi_value_of_name(gen->behaviour->name) : 0},
-        .time = rule.type == ESI_SETTING_OF_LIBRARY ? ESI_READ_BY_LIBRARY : settings_time_of_read(gen),
+        .behaviour = behaviour,
+        .time = rule.type == ESI_SETTING_OF_LIBRARY ? ESI_READ_BY_LIBRARY : time,
         .process = es_self(),
-        .rules = {{version->atom, rule, .is_optional = rule.type == ESI_SETTING_ANY}},
+        .rules = {{version.w ? version : current->atom, rule, .is_optional = rule.type == ESI_SETTING_ANY}},
     };
     if (esi_setting_reads_add(&read, current->atom) != ES_OK)
         es_exit(es_am_system_limit);
+}
+
+static void settings_note_read(const char *name, es_atom key, struct esi_setting_rule rule)
+{
+    const struct esi_version *version = settings_version_of_caller();
+    const struct esi_gen *gen = esi_gen_self();
+    const es_atom behaviour = {gen ? esi_value_of_name(gen->behaviour->name) : 0};
+    settings_add_read(name, key, rule, version ? version->atom : (es_atom){0}, behaviour,
+                      settings_time_of_read(gen));
+}
+
+/* A reload runs no .configure in an isolated child, so that counts as part of its init. */
+static void settings_note_isolated(const char *name, es_atom key, struct esi_setting_rule rule,
+                                   es_atom version, es_atom behaviour, bool is_once)
+{
+    settings_add_read(name, key, rule, version, behaviour, is_once ? ESI_READ_IN_INIT : ESI_READ_LATER);
 }
 
 static bool settings_is_current(uintptr_t start)
@@ -127,6 +142,6 @@ static bool settings_is_current(uintptr_t start)
 void esi_settings_register(void)
 {
     esi_setting_hooks =
-        (struct esi_setting_hooks){settings_find_next, settings_find_own, settings_note_default,
-                                   settings_note_read, settings_is_current};
+        (struct esi_setting_hooks){settings_find_next, settings_find_own,   settings_note_default,
+                                   settings_note_read, settings_is_current, settings_note_isolated};
 }

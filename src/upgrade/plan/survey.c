@@ -8,9 +8,11 @@
 #include <engset/sql.h>
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "proc/node/status.h"
 #include "proc/process/kin.h"
 #include "supervise/application.h"
 #include "upgrade/load/objects.h"
+#include "upgrade/load/specs.h"
 #include "upgrade/plan/reports.h"
 #include "upgrade/plan/self_reports.h"
 
@@ -44,6 +46,15 @@ static void report_override_service(struct esi_spec_report *report, int side,
         value_override(esi_spec_report_value(report, side, "database"), version, application, "database");
 }
 
+/* The workers of an isolated pool are replaced anyway, so no field needs a restart. */
+static void report_waive_restarts(struct esi_spec_report *report)
+{
+    for (int i = 0; report->fields[i].name; i++) {
+        if (report->fields[i].rule == ESI_FIELD_RESTART)
+            report->change.values[ESI_BEFORE][i] = report->change.values[ESI_AFTER][i];
+    }
+}
+
 /* Reports each process of a pool, a service or entities. A pool's specification applies to its workers, which may have
  * started in different versions. */
 static es_err survey_add_processes(const struct esi_version *const versions[2], const struct esi_part *before,
@@ -58,6 +69,8 @@ static es_err survey_add_processes(const struct esi_version *const versions[2], 
                          behaviours[ESI_BEFORE]->calls, behaviours[ESI_AFTER]->calls);
     for (int side = ESI_BEFORE; side <= ESI_AFTER && !is_pool; side++)
         report_override_service(&report, side, versions[side], behaviours[side]->calls);
+    if (esi_part_is_isolated_pool(before) && esi_part_is_isolated_pool(after) && !esi_node_is_simulated())
+        report_waive_restarts(&report);
     if (!esi_spec_change_may_matter(&report.change))
         return ES_OK;
     es_err error = ES_OK;

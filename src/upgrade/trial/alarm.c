@@ -138,6 +138,23 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
         esi_trial_raise_alarm(state, rule);
 }
 
+/* The node has no backtrace of such a crash, so it has no kind. */
+void esi_release_isolated_exited(es_atom version, es_term reason)
+{
+    esi_enter();
+    const struct esi_trial_state state = esi_trial_state();
+    struct esi_version *current = esi_version_current;
+    const bool counts = is_crash(reason) && !is_due_to_pause(reason) && !esi_trial_is_lenient();
+    if (counts && current && es_atom_equal(current->atom, version)) {
+        esi_score_add(current, ESI_SCORE_WITHOUT_KIND);
+        esi_score_add(current, ESI_SCORE_CRASHES);
+        const enum esi_trial_rule rule = crash_find_broken_rule(current, state.phase, NULL);
+        if (rule != ESI_TRIAL_RULE_NONE)
+            esi_trial_raise_alarm(state, rule);
+    }
+    esi_leave();
+}
+
 /* After a restart the kinds of the known good version are unknown, so no kind is new. */
 static bool alarm_blames_new_kind(void)
 {

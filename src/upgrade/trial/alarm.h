@@ -8,6 +8,7 @@
 /* The hooks of the lower modules, which command/open.c registers. */
 struct esi_process;
 void esi_release_crashed(const struct esi_process *self, es_term reason);
+void esi_release_isolated_exited(es_atom version, es_term reason);
 void esi_release_timed_out(uint64_t server, bool is_call);
 void esi_release_restart_failed(const void *address);
 bool esi_release_goes_back(const void *address);
