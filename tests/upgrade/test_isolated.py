@@ -142,12 +142,23 @@ class Children(Isolated):
         self.engset('rollback', 'app')
         self.assertEqual(self.versions(), ('1', '1'))
 
-    def test_a_new_child_starts_once_with_the_defaults_of_its_version(self):
+    def test_the_init_of_a_new_child_never_calls_old_code(self):
         self.version(1)
-        self.version(2, '-DCHILDREN', '-DENV="#{quality => 50, level => 2}"', '-DINIT=if (*self != 2) abort()')
+        self.version(2, '-DCHILDREN', '-DINIT=es_ask(gate, version, ES_INFINITY, 2)')
         self.start()
         self.assertNotIn('restarts', self.upgrade(2))
         self.assertEqual((self.job('single'), self.job('workers')), ('2', '2'))
+
+    def test_a_child_that_starts_for_a_canary_has_the_new_defaults_and_a_rollback_cancels_its_start(self):
+        self.version(1)
+        self.version(2, '-DCHILDREN', '-DENV="#{level => 2}"', '-DINIT=if (*self == 2) es_ask(gate, hold, ES_INFINITY, es_am_ok)')
+        self.version(3)
+        self.start()
+        upgrade = self.callers.submit(self.upgrade, 2, '--proxy', 'front', '--accept-loss', 'root/front', status=1)
+        self.soon(lambda: self.ask('gate', 'held') == 'true' or upgrade.done())
+        self.engset('rollback', 'app', status=None)
+        self.assertIn('its start has not finished, and was cancelled', upgrade.result())
+        self.upgrade(3)  # the supervisor no longer waits
 
     def test_the_states_of_siblings_are_dropped_only_on_request_or_on_the_way_back(self):
         for version in 1, 2:

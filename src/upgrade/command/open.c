@@ -63,6 +63,7 @@ static const struct esi_version_hooks version_hooks = {
     .is_changing = esi_transition_is_open,
     .directory = open_directory,
     .send = esi_version_send,
+    .isolated_begins = esi_version_isolated_begins,
     .isolated_exited = esi_release_isolated_exited,
     .current = esi_version_current_of,
     .candidate = esi_version_candidate_of,

@@ -4,6 +4,7 @@
 #include <engset/link.h>
 #include <stdio.h>
 #include "behaviour/gen.h"
+#include "isolate/isolate.h"
 #include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/application.h"
@@ -21,8 +22,17 @@ void esi_settings_set_next(const struct esi_version *version)
     next_version = version;
 }
 
+static bool caller_is_proxy_in(const struct esi_version *version)
+{
+    es_atom name, behaviour;
+    return esi_isolated_find_version(es_self(), &name, &behaviour) && es_atom_equal(name, version->atom);
+}
+
 static const struct esi_version *settings_version_of_caller(void)
 {
+    const struct esi_version *candidate = esi_version_candidate;
+    if (candidate && !esi_gen_self() && caller_is_proxy_in(candidate))
+        return candidate;
     return esi_current_process()->defers_frees ? next_version : esi_version_of_caller();
 }
 
