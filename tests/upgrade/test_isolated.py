@@ -47,6 +47,7 @@ class Pools(Isolated):
         self.assertEqual([self.job('workers') for _ in range(3)], ['2'] * 3)
         self.engset('rollback', 'app')
         self.assertEqual([self.job('workers') for _ in range(3)], ['1'] * 3)
+        self.assertIn('app.so@2', self.maps())
         self.soon(lambda: self.engset('purge', 'app', status=None) and 'app.so@2' not in self.maps())
         self.assertEqual(self.job('workers'), '1')
 
