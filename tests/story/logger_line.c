@@ -71,6 +71,32 @@ STORY(a_process_says_things_of_itself_in_each_line, "")
     close_file();
 }
 
+static es_term task_logs(es_term name)
+{
+    es_atom atom;
+    if (es_get_atom(name, &atom))
+        es_log(ES_LOG_NOTICE, "%s", es_atom_text(atom));
+    EXPECT(es_log_metadata("call", "changed") == ES_OK);
+    return es_none();
+}
+
+STORY(a_task_starts_with_a_copy_of_the_log_fields_of_its_owner, "")
+{
+    open_file(ES_LOG_NOTICE, ES_LOG_JSON);
+    es_drop(es_task_await(es_task_async(task_logs, es_am_false), ES_INFINITY));
+    EXPECT(es_log_metadata("call", "17") == ES_OK);
+    EXPECT(es_log_metadata("peer", "") == ES_OK);
+    es_drop(es_task_await(es_task_async_nolink(task_logs, es_am_true), ES_INFINITY));
+    es_drop(es_task_each(ES_LIST(es_am_ok), task_logs, ES_TASKS(.timeout_ms = ES_INFINITY)));
+    es_log(ES_LOG_NOTICE, "owner");
+    written();
+    EXPECT(has("\"msg\":\"false\"}\n"));
+    EXPECT(has("\"msg\":\"true\",\"call\":\"17\",\"peer\":\"\"}\n"));
+    EXPECT(has("\"msg\":\"ok\",\"call\":\"17\",\"peer\":\"\"}\n"));
+    EXPECT(has("\"msg\":\"owner\",\"call\":\"17\",\"peer\":\"\"}\n"));
+    close_file();
+}
+
 STORY(a_value_takes_the_room_of_the_one_before, "")
 {
     char value[400];
