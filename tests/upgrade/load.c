@@ -437,7 +437,6 @@ REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_reported_with_the_cause, ""
 {
     const char *const modules[][2] = {
         {"odd_stays.so", "stays in memory: it was linked with -z nodelete"},
-        {"odd_unique.so", "stays in memory: it has unique symbols"},
         {"odd_local.so", "stays in memory: a thread has one of its thread-local variables"},
     };
     for (size_t i = 0; i < sizeof modules / sizeof *modules; i++) {

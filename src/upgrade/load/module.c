@@ -15,6 +15,7 @@
 #include "base/shadow.h"
 #include "platform/dso.h"
 #include "platform/needed.h"
+#include "upgrade/load/unique.h"
 
 enum { LIBRARIES_MAX = 128 };
 
@@ -167,15 +168,14 @@ struct source {
     bool wants_named_copies;
 };
 
-/* Loads the next file. */
-static es_err module_open(struct esi_loaded *loaded, const struct source *source)
+/* Loads the next file as it is. Backtraces show `name`. */
+static es_err module_open_copy(struct esi_loaded *loaded, const struct source *source, const char *name)
 {
     struct esi_objects *objects = &loaded->objects;
     esi_assert(objects->count < loaded->files.count);
     struct esi_copy *copy = &loaded->files.all[objects->count];
-    char name[ESI_FILE_NAME_BYTES + ESI_VERSION_BYTES], file[PATH_MAX + sizeof name];
+    char file[PATH_MAX + ESI_FILE_NAME_BYTES + ESI_VERSION_BYTES];
     struct stat status;
-    snprintf(name, sizeof name, "%s@%s", copy->name, source->version);
     snprintf(file, sizeof file, "%s/%s/%s", source->folder, source->version, copy->name);
     struct esi_origin *origin = esi_origin_new(&copy->fd, file, name, source->wants_named_copies);
     if (!origin)
@@ -194,6 +194,20 @@ static es_err module_open(struct esi_loaded *loaded, const struct source *source
     objects->handles[objects->count++] = handle;
     objects->size_bytes += fstat(copy->fd, &status) == 0 ? status.st_size : 0;
     return ES_OK;
+}
+
+/* Loads the next file. */
+static es_err module_open(struct esi_loaded *loaded, const struct source *source)
+{
+    const int index = loaded->objects.count;
+    char name[ESI_FILE_NAME_BYTES + ESI_VERSION_BYTES];
+    snprintf(name, sizeof name, "%s@%s", loaded->files.all[index].name, source->version);
+    struct esi_preload preload;
+    es_err error = esi_unique_rewrite(&loaded->files, index, name, &preload);
+    if (error == ES_OK)
+        error = module_open_copy(loaded, source, name);
+    esi_preload_close(&preload);
+    return error;
 }
 
 /* Loads the next file. The loader gives a module the first library with the soname that it asks for. */
@@ -290,7 +304,7 @@ static const char *module_obstacle(void *handle)
     if (memmem(module_strings(handle), module_entry(handle, DT_STRSZ), registers_destructor,
                strlen(registers_destructor)))
         return "a thread has one of its thread-local variables that have a destructor";
-    return "it has unique symbols (compile C++ with -fno-gnu-unique), or another object uses it";
+    return "another object uses it, or shares a C++ static variable with it";
 }
 
 const char *esi_module_unload(struct esi_objects *objects)
