@@ -6,8 +6,10 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "backtrace/short_name.h"
 #include "platform/context.h"
 #include "platform/stack.h"
 
@@ -50,10 +52,9 @@ static bool demangle_overload(const char *symbol, char *name, size_t size)
     return true;
 }
 
-void esi_demangle(const char *symbol, char *name, size_t size)
+/* Returns a block of malloc(), or NULL. */
+static char *demangle_in_full(const char *symbol)
 {
-    if (demangle_overload(symbol, name, size))
-        return;
     struct job job = {.demangler = atomic_load_explicit(&the_demangler, memory_order_relaxed),
                       .symbol = symbol};
     struct esi_stack *stack;
@@ -63,9 +64,21 @@ void esi_demangle(const char *symbol, char *name, size_t size)
         esi_context_switch(&job.caller_sp, esi_context_make(stack->low, stack->high, demangle_main, &job));
         esi_stack_close(NULL, &stack);
     }
-    const char *text = job.name ? job.name : symbol;
-    size_t length = strnlen(text, size - 1);
-    memcpy(name, text, length);
-    name[length] = '\0';
-    free(job.name);
+    return job.name;
+}
+
+void esi_demangle_type(const char *symbol, char *name, size_t size)
+{
+    char *full = demangle_in_full(symbol);
+    snprintf(name, size, "%s", full ? full : symbol);
+    free(full);
+}
+
+void esi_demangle_function(const char *symbol, char *name, size_t size)
+{
+    if (demangle_overload(symbol, name, size))
+        return;
+    char *full = demangle_in_full(symbol);
+    esi_short_name(full ? full : symbol, name, size);
+    free(full);
 }

@@ -15,6 +15,9 @@ void esi_demangler_set(esi_demangler *demangler);
 /* Writes the name for `symbol` to `name[size]`, cut short if necessary. Without a demangler or memory, or if
  * the demangler refuses the symbol, it writes the symbol. Any thread that cannot be interrupted by a kill
  * (base/uninterrupted.h). */
-void esi_demangle(const char *symbol, char *name, size_t size);
+void esi_demangle_type(const char *symbol, char *name, size_t size);
+
+/* The same for a function, whose name is shortened (short_name.h). */
+void esi_demangle_function(const char *symbol, char *name, size_t size);
 
 #endif

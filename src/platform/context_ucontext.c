@@ -9,6 +9,7 @@
 #include <string.h>
 #include <ucontext.h>
 #include "base/assert.h"
+#include "platform/personality.h"
 
 const uintptr_t esi_context_outermost_pc = 0;
 
@@ -45,6 +46,7 @@ static void context_ucontext_begin(unsigned entry_high, unsigned entry_low, unsi
 {
     uintptr_t entry = (uintptr_t)((uint64_t)entry_high << 32 | entry_low);
     uintptr_t argument = (uintptr_t)((uint64_t)argument_high << 32 | argument_low);
+    ESI_STOP_EXCEPTIONS();
     setcontext(*((void **(*)(void *))entry)((void *)argument));
     __builtin_trap();
 }

@@ -9,6 +9,8 @@
 #ifndef PLATFORM_FIBER_H
 #define PLATFORM_FIBER_H
 
+#include <stdatomic.h>
+#include "platform/asan.h"
 #include "platform/context.h"
 #include "platform/sanitize.h"
 #include "platform/stack.h"
@@ -35,6 +37,20 @@ struct esi_fiber {
 #if !ESI_ASAN && !ESI_TSAN
 _Static_assert(sizeof(struct esi_fiber) == 16, "a fiber is two words of a process");
 #endif
+
+extern _Atomic(bool) esi_fiber_is_care_required __attribute__((visibility("hidden")));
+
+/* Does a thread keep state that belongs to its running fiber, for a C++ runtime or for asan.h? Then the caller of a
+ * switch must move that state. relaxed: it is set before any code that has such state runs. Any thread. */
+static inline bool esi_fiber_needs_care(void)
+{
+    return __builtin_expect(atomic_load_explicit(&esi_fiber_is_care_required, memory_order_relaxed), 0);
+}
+
+static inline void esi_fiber_require_care(void)
+{
+    atomic_store_explicit(&esi_fiber_is_care_required, true, memory_order_relaxed);
+}
 
 /* Makes `fiber` represent the calling thread's own stack. Nothing to undo. */
 void esi_fiber_init_thread(struct esi_fiber *fiber);

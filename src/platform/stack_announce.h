@@ -1,7 +1,7 @@
 /* platform/stack_announce.h - tells the sanitizers and valgrind about a stack's memory.
  *
  * For stack.c and fiber.c.
- * It does nothing in a plain build outside valgrind.
+ * It does nothing in a plain build outside valgrind, unless the program has AddressSanitizer (asan.h).
  *   valgrind              knows the bounds, from when a stack is made until its pages are given back
  *   AddressSanitizer      faults on the frames nearest the top of a closed stack
  *   LeakSanitizer         looks for pointers in open ones
@@ -11,6 +11,7 @@
 #define PLATFORM_STACK_ANNOUNCE_H
 
 #include "base/shadow.h"
+#include "platform/asan.h"
 #include "platform/stack.h"
 #include "platform/valgrind.h"
 
@@ -51,9 +52,11 @@ static inline size_t esi_stack_usable_bytes(const struct esi_stack *stack)
 /* Discards what was on the stack; its memory may be written again. */
 static inline void esi_stack_announce_fresh(struct esi_stack *stack)
 {
-    if (__builtin_expect(stack->is_checked, 0))
+    if (__builtin_expect(stack->is_checked, 0)) {
         (void)esi_valgrind_request(ESI_VALGRIND_MAKE_UNDEFINED, (uintptr_t)stack->low,
                                    esi_stack_usable_bytes(stack));
+        esi_asan_clear(stack->low, stack->high);
+    }
 #if ESI_ASAN
     esi_stack_unpoison(stack);
 #endif
@@ -69,7 +72,7 @@ static inline void esi_stack_announce_left(const struct esi_stack *stack)
 /* The descriptor has just been written. */
 static inline void esi_stack_announce_cut(struct esi_stack *stack)
 {
-    stack->is_checked = esi_valgrind_make_defined(&stack->magic, sizeof stack->magic);
+    stack->is_checked = esi_valgrind_make_defined(&stack->magic, sizeof stack->magic) || esi_asan_is_served();
     stack->valgrind_id = (unsigned)esi_valgrind_request(ESI_VALGRIND_STACK_REGISTER, (uintptr_t)stack->low,
                                                         (uintptr_t)stack->high);
 }
@@ -77,6 +80,8 @@ static inline void esi_stack_announce_cut(struct esi_stack *stack)
 static inline void esi_stack_announce_opened(struct esi_stack *stack)
 {
     esi_stack_announce_fresh(stack);
+    if (__builtin_expect(stack->is_checked, 0))
+        esi_asan_show(stack->low, stack->high, true); /* until esi_stack_close() */
 #if ESI_ASAN
     __lsan_register_root_region(stack->low, esi_stack_usable_bytes(stack));
 #endif
@@ -85,11 +90,12 @@ static inline void esi_stack_announce_opened(struct esi_stack *stack)
 /* The open stack began at `old_low` until now. Async-signal-safe. */
 static inline void esi_stack_announce_resized(struct esi_stack *stack, char *old_low)
 {
-    (void)old_low;
     (void)esi_valgrind_request(ESI_VALGRIND_STACK_DEREGISTER, stack->valgrind_id, 0);
     esi_stack_announce_cut(stack);
+    const char *reserve = old_low < stack->low ? old_low : stack->low;
+    esi_asan_clear(reserve, reserve + ESI_STACK_RESERVE);
 #if ESI_ASAN
-    __asan_unpoison_memory_region(old_low < stack->low ? old_low : stack->low, ESI_STACK_RESERVE);
+    __asan_unpoison_memory_region(reserve, ESI_STACK_RESERVE);
 #endif
 }
 

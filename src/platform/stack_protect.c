@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 #include "base/assert.h"
+#include "platform/asan.h"
 #include "platform/stack_announce.h"
 #include "platform/stack_guard.h"
 
@@ -88,8 +89,7 @@ static void stack_show_to_leak_check(const struct esi_stack *stack, bool is_show
     else
         __lsan_unregister_root_region(stack->low, esi_stack_usable_bytes(stack));
 #else
-    (void)stack;
-    (void)is_shown;
+    esi_asan_show(stack->guard_low + ESI_STACK_GUARD, stack->high, is_shown);
 #endif
 }
 

@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "base/asan.h"
 #include "base/assert.h"
 #include "platform/bare.h"
 #include "base/unmap.h"
@@ -233,7 +234,7 @@ es_err esi_thread_open_small(void (*run)(void *argument), void *argument, const 
     if (pthread_attr_init(&attributes) != 0)
         return ES_ENOMEM;
     (void)pthread_attr_getstacksize(&attributes, &default_bytes); /* cannot fail */
-    const bool has_sanitizer = ESI_ASAN + ESI_TSAN > 0;           /* it needs more */
+    const bool has_sanitizer = ESI_TSAN || esi_asan_is_linked();  /* it needs more */
     if (small_bytes < default_bytes && !has_sanitizer)
         (void)pthread_attr_setstacksize(&attributes, small_bytes); /* it is above the minimum */
     const es_err error = thread_start((struct opening){.run = run, .argument = argument, .name = name},

@@ -23,6 +23,7 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+#include "base/asan.h"
 #include "base/assert.h"
 #include "platform/bare.h"
 #include "platform/keeper.h"
@@ -713,7 +714,7 @@ static BARE void drop_memory(void)
 {
     char text[8192]; /* more than the longest path */
     long length = 0, count;
-    if (ESI_ASAN || ESI_TSAN || ESI_COVERAGE || esi_valgrind_is_running())
+    if (esi_asan_is_linked() || ESI_TSAN || ESI_COVERAGE || esi_valgrind_is_running())
         return; /* these tools need memory that this code does not know of */
     int maps = (int)SYS(openat, AT_FDCWD, "/proc/self/maps", O_RDONLY, 0);
     while ((count = SYS(read, maps, text + length, sizeof text - (size_t)length)) > 0) {

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 #include "base/alloc.h"
+#include "base/asan.h"
 #include "base/fail.h"
 #include "base/shadow.h"
 #include "base/uninterrupted.h"
@@ -36,7 +37,7 @@ void *esi_spare_take(size_t bytes, size_t *room)
 bool esi_spare_put(void *memory, size_t room)
 {
     bool is_kept = false;
-    if (ESI_ASAN || esi_shadow_is_on() || room < LEAST || room > MOST)
+    if (esi_asan_is_linked() || esi_shadow_is_on() || room < LEAST || room > MOST)
         return false;
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (int i = 0; i < PLACES && !is_kept; i++)

@@ -125,6 +125,18 @@ static int catches(void (*function)())
     return 0;
 }
 
+static void with_object(void (*function)(), void (*destructor)())
+{
+    struct object {
+        void (*destructor)();
+        ~object()
+        {
+            destructor();
+        }
+    } local{destructor};
+    function();
+}
+
 const struct cxx cxx_functions = {
     in_catch,
     in_unwinding,
@@ -141,4 +153,5 @@ const struct cxx cxx_functions = {
     [](void (*handler)()) -> void (*)() { return std::set_terminate(handler); },
     throw_from_block,
     catches,
+    with_object,
 };

@@ -26,6 +26,8 @@ struct cxx {
     void (*throw_from_block)(void (*function)(void));
     /* Calls `function`. Returns whether it has thrown an int. */
     int (*catches)(void (*function)(void));
+    /* Calls `function` while a local object lives, whose destructor calls `destructor`. */
+    void (*with_object)(void (*function)(void), void (*destructor)(void));
 };
 
 extern const struct cxx cxx_functions;

@@ -332,8 +332,8 @@ static void crashes(void *unused)
     ENDS_AS(throw_in_noexcept, "{nocatch,<<\"std::runtime_error\">>,<<\"the card");
     if (!has_faults)
         return;
-    ENDS_AS(fault_in_method, "{signal,sigsegv,<<\"shop::basket::add(int)");
-    ENDS_AS(fault_in_long_name, "{signal,sigsegv,<<\"void shop::count<0, 1, 2, ");
+    ENDS_AS(fault_in_method, "{signal,sigsegv,<<\"shop::basket::add");
+    ENDS_AS(fault_in_long_name, "{signal,sigsegv,<<\"shop::count<...>");
 }
 
 static int run_crashes(void)
@@ -350,8 +350,47 @@ static void test_an_exception_that_nobody_catches_ends_its_process(bool is_stati
               __LINE__);
     if (is_static) /* the linker leaves out the index of the tables for unwinding */
         return;
-    check_has(report, "  at              shop::basket::pay()", __LINE__);
+    check_has(report, "  at              shop::basket::pay", __LINE__);
+    CHECK(!strstr(report, "pay()"));
     CHECK(!strstr(report, "_Z"));
+}
+
+static void do_nothing(void)
+{
+}
+
+static void end_by_failure(void)
+{
+    es_exit(es_am_timeout);
+}
+
+static void throws_below_an_object(void)
+{
+    cxx->with_object(cxx->throw_standard, way_to_end);
+}
+
+static void crashes_below_an_object(void *unused)
+{
+    (void)unused;
+    load();
+    run_process(throws_below_an_object);
+}
+
+static int run_crash_below_an_object(void)
+{
+    return es_run(crashes_below_an_object, NULL, &(es_options){.schedulers = 1});
+}
+
+static void test_the_report_has_the_exception_and_its_line_even_if_a_destructor_exits(bool is_static)
+{
+    void (*const ways[])(void) = {do_nothing, end_by_failure};
+    for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
+        way_to_end = ways[i];
+        CHECK(run_apart(run_crash_below_an_object) == 0);
+        check_has(report, "std::runtime_error: the card was refused", __LINE__);
+        if (!is_static)
+            check_has(report, "  at              shop::basket::pay", __LINE__);
+    }
 }
 
 static void (*handler_before)(void);
@@ -539,6 +578,111 @@ static void test_an_exception_closes_the_blocks_of_c_code(void)
     CHECK(cleanup_count == 2);
 }
 
+/* ---- the destructors of an exception that nobody catches ---- */
+
+static char steps[16]; /* a letter for each cleanup that has run */
+
+static void note_step(void *letter)
+{
+    strcat(steps, letter);
+}
+
+static void object_dies(void)
+{
+    es_sleep(1);
+    note_step("o");
+}
+
+static void throws_in_inner_object(void)
+{
+    es_defer(note_step, "d");
+    cxx->with_object(cxx->throw_virtual_base, object_dies);
+}
+
+static void throws_over_all_cleanups(void)
+{
+    CHECK(es_own("w", note_step) == ES_OK);
+    cxx->with_object(throws_in_inner_object, object_dies);
+}
+
+static void cleanup_throws(void *unused)
+{
+    (void)unused;
+    throws_in_inner_object();
+}
+
+static void exits_with_a_throwing_defer(void)
+{
+    es_defer(note_step, "1");
+    es_defer(cleanup_throws, NULL);
+    es_defer(note_step, "2");
+    es_exit(es_am_shutdown);
+}
+
+static void exits_below_a_handler(void)
+{
+    cxx->with_object(exits_with_a_throwing_defer, object_dies);
+}
+
+static void exits_in_a_destructor(void *unused)
+{
+    (void)unused;
+    cxx->with_object(end_by_exit, object_dies);
+}
+
+static void owns_a_throwing_destructor(void)
+{
+    CHECK(es_own("w", note_step) == ES_OK);
+    CHECK(es_own(steps, cleanup_throws) == ES_OK);
+    CHECK(es_own(steps, exits_in_a_destructor) == ES_OK);
+}
+
+static void throws_on_a_big_stack(void)
+{
+    CHECK(es_on_big_stack(1 << 20, cleanup_throws, NULL) == ES_OK);
+}
+
+static es_answer exiting_cast(int *self, es_term request)
+{
+    (void)self, (void)request;
+    es_defer(note_step, "1");
+    es_exit(es_am_shutdown);
+}
+
+static void exiting_terminate(int *self, es_term reason)
+{
+    (void)self, (void)reason;
+    throws_in_inner_object();
+}
+ES_SERVER(exiting_server, int, .cast = exiting_cast, .terminate = exiting_terminate);
+
+static void has_a_throwing_terminate(void)
+{
+    es_ref monitor;
+    es_cast(es_start_monitor(&monitor, &exiting_server, es_am_ok), es_am_ok);
+    check_has(reason_of(monitor), "{nocatch,", __LINE__);
+}
+
+static void check_steps(void (*function)(void), const char *reason, const char *expected, int line)
+{
+    steps[0] = '\0';
+    check_has(run_process(function), reason, line);
+    check(strcmp(steps, expected) == 0, steps, line);
+    check(cxx->living_count() == 0, "the exception has leaked", line);
+    check_clean();
+}
+
+static void test_an_uncaught_exception_runs_each_cleanup_once(void)
+{
+    check_steps(throws_over_all_cleanups, "{nocatch,<<\"shop::sold_out\">>,<<\"no apples\">>}", "odow",
+                __LINE__);
+    check_steps(throws_on_a_big_stack, "{nocatch,", "od", __LINE__);
+    /* During an exit, the frames above the cleanup stay as they are. */
+    check_steps(exits_below_a_handler, "shutdown", "2od1", __LINE__);
+    check_steps(owns_a_throwing_destructor, "normal", "odw", __LINE__);
+    check_steps(has_a_throwing_terminate, "normal", "1od", __LINE__);
+}
+
 static void first_process(void *is_static)
 {
     first = es_self();
@@ -551,6 +695,7 @@ static void first_process(void *is_static)
     if (cxx->throw_from_block)
         test_an_exception_leaves_es_blocking();
     test_an_exception_closes_the_blocks_of_c_code();
+    test_an_uncaught_exception_runs_each_cleanup_once();
 }
 
 int main(int count, char **arguments)
@@ -561,6 +706,7 @@ int main(int count, char **arguments)
     setvbuf(stdout, NULL, _IOLBF, 0);
     setenv("ES_DUMP", "0", 1);
     test_an_exception_that_nobody_catches_ends_its_process(is_static);
+    test_the_report_has_the_exception_and_its_line_even_if_a_destructor_exits(is_static);
     test_a_terminate_handler_of_the_program_runs_and_may_call_the_one_before();
     test_an_exception_in_a_thread_outside_the_runtime_ends_the_program();
     test_the_exceptions_of_the_programs_loop_stay_its_own();

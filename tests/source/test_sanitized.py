@@ -1,4 +1,4 @@
-"""test_sanitized.py - a program that was built with a sanitizer is told at its start that the library was not, and a plain one is told nothing."""
+"""test_sanitized.py - a program that was built with ThreadSanitizer is told at its start that the library was not, and others are told nothing."""
 import os
 import pathlib
 import shutil
@@ -7,7 +7,7 @@ import tempfile
 import source_tree
 
 PROGRAM = '#include <engset.h>\nES_MAIN(args)\n{\n}\n'
-SANITIZERS = {'': None, '-fsanitize=address': 'AddressSanitizer', '-fsanitize=thread': 'ThreadSanitizer'}
+SANITIZERS = {'': None, '-fsanitize=address': None, '-fsanitize=thread': 'ThreadSanitizer'}
 
 
 def said_at_start(root, build, temp, option):

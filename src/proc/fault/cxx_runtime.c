@@ -12,9 +12,11 @@
 #include <string.h>
 #include "backtrace/demangle.h"
 #include "base/abort.h"
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/uninterrupted.h"
 #include "platform/dso.h"
+#include "platform/fiber.h"
 #include "platform/imports.h"
 
 typedef void cxx_handler(void);
@@ -22,7 +24,9 @@ typedef void cxx_handler(void);
 /* All but `globals` may be NULL: a static link has only what the program uses. */
 struct runtime {
     struct esi_cxx_words *(*globals)(void);
+    void *(*begin_catch)(void *exception);
     void (*end_catch)(void);
+    cxx_handler *terminate;
     esi_demangler *demangle;
     cxx_handler *(*get_terminate)(void);
     cxx_handler *(*set_terminate)(cxx_handler *);
@@ -31,7 +35,9 @@ struct runtime {
 };
 
 #define GLOBALS           "__cxa_get_globals"
+#define BEGIN_CATCH       "__cxa_begin_catch"
 #define END_CATCH         "__cxa_end_catch"
+#define TERMINATE         "_ZSt9terminatev"
 #define DEMANGLE          "__cxa_demangle"
 #define GET_TERMINATE     "_ZSt13get_terminatev"
 #define SET_TERMINATE     "_ZSt13set_terminatePFvvE"
@@ -40,7 +46,9 @@ struct runtime {
 
 #define WEAK(symbol) __asm__(symbol) __attribute__((weak, visibility("default")))
 extern struct esi_cxx_words *linked_globals(void) WEAK(GLOBALS);
+extern void *linked_begin_catch(void *) WEAK(BEGIN_CATCH);
 extern void linked_end_catch(void) WEAK(END_CATCH);
+extern cxx_handler linked_terminate WEAK(TERMINATE);
 extern esi_demangler linked_demangle WEAK(DEMANGLE);
 extern cxx_handler *linked_get_terminate(void) WEAK(GET_TERMINATE);
 extern cxx_handler *linked_set_terminate(cxx_handler *) WEAK(SET_TERMINATE);
@@ -95,6 +103,34 @@ void esi_cxx_discard_now(void)
         *runtimes[i].globals() = (struct esi_cxx_words){0};
 }
 
+/* ---- an exception that is thrown ---- */
+
+/* Returns a libstdc++ for which the calling thread unwinds its stack, or NULL. */
+static const struct runtime *cxx_find_thrower(void)
+{
+    for (int i = cxx_count() - 1; i >= 0; i--) {
+        const struct runtime *r = &runtimes[i];
+        if (r->default_terminate && r->begin_catch && r->terminate && r->globals()->uncaught_count)
+            return r;
+    }
+    return NULL;
+}
+
+bool esi_cxx_is_throwing(const void **std_exception)
+{
+    const struct runtime *r = cxx_find_thrower();
+    *std_exception = r ? r->std_exception : NULL;
+    return r != NULL;
+}
+
+void esi_cxx_terminate(void *exception)
+{
+    const struct runtime *r = cxx_find_thrower();
+    esi_assert(r);
+    r->begin_catch(exception);
+    r->terminate();
+}
+
 /* ---- std::terminate() ---- */
 
 void esi_cxx_set_terminate_hook(esi_cxx_terminate_hook *hook)
@@ -102,8 +138,8 @@ void esi_cxx_set_terminate_hook(esi_cxx_terminate_hook *hook)
     atomic_store_explicit(&terminate_hook, hook, memory_order_relaxed);
 }
 
-/* libstdc++ catches an exception before it calls the handler for it. */
-static void cxx_on_terminate(void)
+/* libstdc++ catches an exception before it calls the handler for it. The prefix keeps this out of reports. */
+void esi_cxx_on_terminate(void)
 {
     esi_cxx_terminate_hook *hook = atomic_load_explicit(&terminate_hook, memory_order_relaxed);
     cxx_handler *otherwise = esi_abort_node;
@@ -141,7 +177,7 @@ static void __attribute__((destructor)) cxx_restore_terminate(void)
 {
     for (int i = 0, count = cxx_count(); i < count; i++) {
         const struct runtime *r = &runtimes[i];
-        if (cxx_can_set_terminate(r) && r->get_terminate() == cxx_on_terminate)
+        if (cxx_can_set_terminate(r) && r->get_terminate() == esi_cxx_on_terminate)
             r->set_terminate(r->default_terminate);
     }
 }
@@ -168,10 +204,11 @@ static bool cxx_add(const struct runtime *r)
     if (is_added) {
         runtimes[count] = *r;
         atomic_store_explicit(&esi_cxx_runtime_count, count + 1, memory_order_release);
+        esi_fiber_require_care();
         if (r->demangle)
             esi_demangler_set(r->demangle);
         if (cxx_can_set_terminate(r) && cxx_is_default(r->get_terminate()))
-            r->set_terminate(cxx_on_terminate);
+            r->set_terminate(esi_cxx_on_terminate);
     }
     esi_uninterrupted_unlock(&lock, before);
     return is_known || is_added;
@@ -193,7 +230,9 @@ static void cxx_find_in(void *module, const char *path)
     struct runtime r = {.globals = dlsym(module, GLOBALS)};
     if (!r.globals || cxx_is_known(&r))
         return;
+    r.begin_catch = dlsym(module, BEGIN_CATCH);
     r.end_catch = dlsym(module, END_CATCH);
+    r.terminate = dlsym(module, TERMINATE);
     r.demangle = dlsym(module, DEMANGLE);
     r.get_terminate = dlsym(module, GET_TERMINATE);
     r.set_terminate = dlsym(module, SET_TERMINATE);
@@ -234,9 +273,17 @@ static void cxx_prepare_unwinder(void)
 
 void esi_cxx_find(const char *path)
 {
-    struct runtime linked = {linked_globals,       linked_end_catch,     linked_demangle,
-                             linked_get_terminate, linked_set_terminate, linked_default_terminate,
-                             linked_std_exception};
+    const struct runtime linked = {
+        .globals = linked_globals,
+        .begin_catch = linked_begin_catch,
+        .end_catch = linked_end_catch,
+        .terminate = linked_terminate,
+        .demangle = linked_demangle,
+        .get_terminate = linked_get_terminate,
+        .set_terminate = linked_set_terminate,
+        .default_terminate = linked_default_terminate,
+        .std_exception = linked_std_exception,
+    };
     uint32_t before = esi_uninterrupted_begin();
     if (linked.globals && !cxx_is_known(&linked))
         cxx_add(&linked); /* the first: the table has space */

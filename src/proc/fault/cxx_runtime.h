@@ -59,6 +59,13 @@ static inline void esi_cxx_discard(void)
         esi_cxx_discard_now();
 }
 
+/* Has a libstdc++ thrown an exception in the calling thread, which is not caught yet? Then it writes that runtime's
+ * std::type_info of std::exception, or NULL. */
+bool esi_cxx_is_throwing(const void **std_exception);
+
+/* Catches that exception, an _Unwind_Exception, and calls std::terminate(). */
+void esi_cxx_terminate(void *exception);
+
 /* An exception for which libstdc++ has called std::terminate(). */
 struct esi_cxx_uncaught {
     void *header;              /* its __cxa_exception */
@@ -70,5 +77,8 @@ struct esi_cxx_uncaught {
  * handler runs. A handler of the program's own is not replaced. Any thread. */
 typedef void esi_cxx_terminate_hook(const struct esi_cxx_uncaught *exception);
 void esi_cxx_set_terminate_hook(esi_cxx_terminate_hook *hook);
+
+/* The terminate handler, which calls that function. Other files only compare its address. */
+void esi_cxx_on_terminate(void);
 
 #endif

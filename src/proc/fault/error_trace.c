@@ -46,8 +46,8 @@ enum whose { USERS, RUNTIMES, PUBLIC };
 static bool is_of_cxx_runtime(const struct esi_symbol *symbol)
 {
     static const char *const starts[] = {"__cxa_",        "__cxxabiv1::",           "__gxx_personality",
-                                         "_Unwind_",      "__clang_call_terminate", "std::terminate(",
-                                         "std::__throw_", "std::rethrow_exception("};
+                                         "_Unwind_",      "__clang_call_terminate", "std::terminate",
+                                         "std::__throw_", "std::rethrow_exception"};
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
         if (strncmp(symbol->function, starts[i], strlen(starts[i])) == 0)
             return true;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "backtrace/import_call.h"
 #include "proc/fault/contain_hint.h"
+#include "proc/fault/cxx_call.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/fortify.h"
 #include "proc/fault/leaf.h"
@@ -91,6 +92,35 @@ static void facts_find_place(struct esi_fault_found *found, struct esi_stack_spa
     }
 }
 
+/* libstdc++ counts as a function that holds no lock. A stack overflow lets the call finish instead. */
+static void facts_leave_libstdcxx(struct esi_fault_found *found, struct esi_stack_span span)
+{
+    if (found->facts.is_overflow)
+        return;
+    struct esi_frame at = found->caller.pc ? found->caller : found->at;
+    esi_frame_leave_checks(&at, span);
+    if (!esi_cxx_caller_find(at, span, &found->caller))
+        return;
+    found->facts.at_leaf = true;
+    found->callee = frame_place(at);
+}
+
+/* `call` is of abort(). The report begins where the program has called libstdc++. */
+static void facts_find_cxx_abort(struct esi_fault_found *found, const struct esi_libc_call *call,
+                                 struct esi_stack_span span)
+{
+    struct esi_frame caller;
+    if (!esi_cxx_caller_find(call->caller, span, &caller))
+        return;
+    const enum esi_module_kind kind = esi_module_kind_of(frame_place(caller));
+    if (!esi_module_is_ours(kind) && kind != ESI_MODULE_CONTAINED)
+        return;
+    found->first = found->caller = caller;
+    found->facts.is_cxx_abort = true;
+    found->facts.at_leaf = true;
+    found->facts.at = ESI_MODULE_LIBC;
+}
+
 /* Has libc aborted because it refuses the arguments of a call, with no lock held and nothing damaged? */
 static void facts_find_refusal(struct esi_fault_found *found, struct esi_process *p)
 {
@@ -98,8 +128,10 @@ static void facts_find_refusal(struct esi_fault_found *found, struct esi_process
     struct esi_libc_call call;
     if (!esi_libc_call_find(found->at, esi_span_of(p), &call))
         return;
-    if (esi_contain_hint_is_abort(&call))
+    if (esi_contain_hint_is_abort(&call)) {
         found->culprit = frame_place(call.caller);
+        facts_find_cxx_abort(found, &call, esi_span_of(p));
+    }
     f->is_fortify = esi_fortify_has_refused(&call);
     f->is_wrong_free = !f->is_fortify && esi_wrong_free_find(p, &call);
     if (!f->is_fortify && !f->is_wrong_free)
@@ -202,6 +234,8 @@ struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, st
         facts_find_place(&found, span, knows_address);
     else
         facts_find_refusal(&found, p);
+    if (info->si_code > 0 || f->at_leaf)
+        facts_leave_libstdcxx(&found, span);
     if (found.caller.pc)
         found.culprit = frame_place(found.caller);
     else if (info->si_code > 0)

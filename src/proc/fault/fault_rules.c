@@ -57,7 +57,7 @@ static enum esi_fault_rule rule_of(const struct esi_fault_facts *f)
         return ESI_RULE_RUNTIME;
     if (f->is_for_loader)
         return ESI_RULE_LOADER;
-    if (f->signo == SIGABRT && !f->is_wrong_free && !f->is_fortify)
+    if (f->signo == SIGABRT && !f->is_wrong_free && !f->is_fortify && !f->is_cxx_abort)
         return ESI_RULE_ABORT;
     if (f->is_overrun && f->is_stack_shared)
         return ESI_RULE_OVERRUN;

@@ -26,9 +26,10 @@ struct esi_fault_facts {
     bool is_jump;       /* the address accessed is the pc itself: a call or jump to an address without code */
     bool is_wrong_free; /* free() has refused memory of the process; `at_leaf` is set: wrong_free.h */
     bool is_fortify;    /* a check of _FORTIFY_SOURCE has refused a call; `at_leaf` is set: fortify.h */
+    bool is_cxx_abort;  /* libstdc++ has called abort() for code that may fail; `at_leaf` is set */
     bool is_static;     /* libc is part of the executable */
     enum esi_module_kind at;     /* the kind of the code that was interrupted */
-    bool at_leaf;                /* ... in a function of libc that holds no lock: leaf.h, unlocked.h */
+    bool at_leaf;                /* ... in a function that holds no lock: leaf.h, unlocked.h, cxx_call.h */
     enum esi_module_kind caller; /* the kind of its caller (such functions and jumps only) */
     bool at_audited;    /* in an audited library, or in such a function that it has called: audited.h */
     bool is_near_null;  /* the address accessed is below ESI_NEAR_NULL_BYTES */
@@ -53,7 +54,7 @@ enum esi_fault_rule {
     ESI_RULE_ABORT,    /* 3: SIGABRT; es_abort() does not raise it */
     ESI_RULE_OVERRUN,  /* 3: an array was overrun on a stack that other processes use */
     ESI_RULE_OWN_CODE, /* 4: marked code, or a jump from there to an address without code */
-    ESI_RULE_LEAF,     /* 5: a function of libc that holds no lock, called by marked code */
+    ESI_RULE_LEAF,     /* 5: libstdc++, or a function of libc that holds no lock, called by marked code */
     ESI_RULE_PROMISED, /* 6: a library named by es_contain() */
     ESI_RULE_AUDITED,  /* 6: a NULL pointer in an audited library */
     ESI_RULE_OTHER,    /* 7: everything else */

@@ -6,6 +6,9 @@
 
 #include <string.h>
 #include "backtrace/demangle.h"
+#include "platform/personality.h"
+#include "proc/fault/abrupt_end.h"
+#include "proc/fault/cxx_runtime.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/loader.h"
 #include "proc/fault/panic.h"
@@ -39,7 +42,7 @@ struct header {
         void *object; /* of a dependent exception, which std::rethrow_exception() throws */
     };
     void *of_libstdcxx[9];
-    uint64_t class;
+    uint64_t class; /* the _Unwind_Exception begins here */
     void *of_unwinder[3];
 };
 
@@ -69,26 +72,80 @@ static bool uncaught_may_end(struct esi_frame at)
            !esi_loader_calls(at, esi_span_of(p));
 }
 
-__attribute__((noinline)) void esi_uncaught_end(const struct esi_cxx_uncaught *exception)
+static bool header_is_of_libstdcxx(const struct header *header)
 {
-    struct header *header = exception->header;
-    if ((header->class != CLASS_PRIMARY && header->class != CLASS_DEPENDENT) ||
-        !uncaught_may_end(ESI_FRAME_OF_CALLER()))
-        return;
+    return header->class == CLASS_PRIMARY || header->class == CLASS_DEPENDENT;
+}
+
+struct description {
+    const char *symbol; /* of the type */
+    char type[TYPE_BYTES], what[WHAT_BYTES];
+};
+
+#define REASON_OF(description)                                                                \
+    es_lend(ES_TUPLE(es_am_nocatch, es_bytes((description).type, strlen((description).type)), \
+                     es_bytes((description).what, strlen((description).what))))
+
+/* Fills all but `type`. what() is code of the process, so call it outside the runtime. */
+static void uncaught_read(struct header *header, const struct type_info *std_exception,
+                          struct description *out)
+{
     void *object = header->class == CLASS_DEPENDENT ? header->object : header + 1;
     const struct type_info *type = ((struct header *)object - 1)->type;
-    char name[TYPE_BYTES], what[WHAT_BYTES];
-    /* what() and the destructor are code of the process: they run outside the runtime. */
-    uncaught_what(exception->std_exception, type, object, what);
-    if (exception->end_catch)
+    out->symbol = type->symbol + (type->symbol[0] == '*');
+    uncaught_what(std_exception, type, object, out->what);
+}
+
+/* Fills `type`, and marks the process as failed. The report shows the first exception that comes here. */
+static void uncaught_fail(struct esi_process *self, struct description *description)
+{
+    const char *what = description->what;
+    esi_demangle_type(description->symbol, description->type, sizeof description->type);
+    esi_end_mark_error(self);
+    esi_fail(self, ES_EINVAL, "%s%s%s", description->type, what[0] ? ": " : "", what);
+    esi_explain_end(self);
+}
+
+/* Step 1. The prefix of this name and the next keeps the functions out of reports. */
+static __attribute__((noinline)) bool esi_uncaught_take(void *exception)
+{
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    struct header *header = ESI_CONTAINER_OF(exception, struct header, class);
+    const void *std_exception;
+    if (!header_is_of_libstdcxx(header) || !esi_cxx_is_throwing(&std_exception) || !uncaught_may_end(at))
+        return false;
+
+    struct description description;
+    uncaught_read(header, std_exception, &description);
+    struct esi_process *self = esi_enter();
+    esi_error_trace_note(self);
+    uncaught_fail(self, &description);
+    esi_abrupt_end_here(self, &at, REASON_OF(description));
+    esi_leave();
+    return true;
+}
+
+/* Step 3. */
+static __attribute__((noinline)) void esi_uncaught_end(const struct esi_cxx_uncaught *exception)
+{
+    if (!header_is_of_libstdcxx(exception->header) || !uncaught_may_end(ESI_FRAME_OF_CALLER()))
+        return;
+
+    struct description description;
+    uncaught_read(exception->header, exception->std_exception, &description);
+    if (exception->end_catch) /* the destructor is code of the process */
         exception->end_catch();
     struct esi_process *self = esi_enter();
     esi_cxx_discard();
-    esi_demangle(type->symbol + (type->symbol[0] == '*'), name, sizeof name);
-    esi_end_mark_error(self);
     esi_error_trace_note(self);
-    esi_fail(self, ES_EINVAL, "%s%s%s", name, what[0] ? ": " : "", what);
-    esi_explain_end(self);
-    esi_end_with(
-        self, es_lend(ES_TUPLE(es_am_nocatch, es_bytes(name, strlen(name)), es_bytes(what, strlen(what)))));
+    uncaught_fail(self, &description);
+    esi_end_with(self, REASON_OF(description));
+}
+
+void esi_uncaught_start(void)
+{
+    static const struct esi_personality_hooks hooks = {.takes = esi_uncaught_take,
+                                                       .catches = esi_cxx_terminate};
+    esi_cxx_set_terminate_hook(esi_uncaught_end);
+    esi_personality_set_hooks(&hooks);
 }

@@ -7,6 +7,7 @@
 #include <gnu/lib-names.h>
 #include <sys/param.h>
 #include <time.h>
+#include "base/asan.h"
 #include "base/log.h"
 #include "platform/clock.h"
 #include "platform/imports.h"
@@ -43,7 +44,7 @@ static bool locks_are_replaced(void)
 {
     static const char *const names[] = {"pthread_mutex_lock", "pthread_rwlock_rdlock",
                                         "pthread_rwlock_wrlock"};
-    for (size_t i = 0; i < sizeof names / sizeof *names && !ESI_ASAN; i++) {
+    for (size_t i = 0; i < sizeof names / sizeof *names && !esi_asan_is_linked(); i++) {
         if (esi_import_definition(names[i]) != libc_function(names[i]))
             return true;
     }
