@@ -76,5 +76,7 @@ extern "C" void bug(const char *name)
         {"catches", catches},
         {"throws", [] { descend(20); }},
     };
+    if (std::strcmp(name, "null_here") == 0)
+        *reinterpret_cast<volatile char *>(no_string) = 0;
     bugs.at(name)();
 }

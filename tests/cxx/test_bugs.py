@@ -16,7 +16,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRATCH = tempfile.TemporaryDirectory()
 ENV = {**os.environ, 'PKG_CONFIG_PATH': str(BUILD / 'meson-uninstalled'), 'ES_DUMP': '0', 'ES_REPORTS': '1', 'ASAN_OPTIONS': ''}
-CONTAINED = {'null_string': 'sigsegv', 'null_stream': 'sigsegv', 'bad_text': 'sigsegv',
+CONTAINED = {'null_here': 'sigsegv', 'null_string': 'sigsegv', 'null_stream': 'sigsegv', 'bad_text': 'sigsegv',
              'bad_index': 'sigabrt', 'pure_virtual': 'sigabrt', 'not_joined': 'sigabrt'}
 
 

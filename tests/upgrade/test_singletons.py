@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """test_singletons.py BUILD [TEST...] - which code shares the static variable of a C++ inline function."""
 import hashlib
+import os
 import pathlib
 import shutil
 
@@ -31,6 +32,10 @@ class Singletons(Node):
     def counts(self):
         return self.ask('keeper', 'count')
 
+    def copies(self):
+        links = [os.path.realpath(fd) for fd in pathlib.Path(f'/proc/{self.node.pid}/fd').iterdir()]
+        return [link for link in links if 'memfd:app.so' in link]
+
     def check_upgrade(self, before, after):
         self.start(version='1')
         self.assertEqual(self.counts(), before)
@@ -45,6 +50,7 @@ class Singletons(Node):
         self.assertEqual(self.counts(), '101')
         self.soon(lambda: 'no old version' in self.engset('purge', 'app', status=None))
         self.assertNotIn('app.so@2', pathlib.Path(f'/proc/{self.node.pid}/maps').read_text())
+        self.assertEqual([copy for copy in self.copies() if 'app.so@1' not in copy], [])
 
     def test_a_module_shares_it_with_the_library_of_its_own_version(self):
         script = self.home / 'script'
