@@ -683,6 +683,34 @@ static void test_an_uncaught_exception_runs_each_cleanup_once(void)
     check_steps(has_a_throwing_terminate, "normal", "1od", __LINE__);
 }
 
+static es_mutex mutex;
+
+static void object_unlocks(void)
+{
+    CHECK(es_mutex_unlock(&mutex) == ES_OK);
+}
+
+static void throws_under_the_mutex(void)
+{
+    CHECK(es_mutex_lock(&mutex) == ES_OK);
+    cxx->with_object(cxx->throw_int, object_unlocks);
+}
+
+static void catches_above_the_mutex(void)
+{
+    CHECK(cxx->catches(throws_under_the_mutex));
+}
+
+static void test_only_an_uncaught_exception_tells_the_next_owner_of_a_mutex(void)
+{
+    check_has(run_process(throws_under_the_mutex), "{nocatch,", __LINE__);
+    CHECK(es_mutex_lock(&mutex) == ES_ECLOSED);
+    object_unlocks();
+    check_has(run_process(catches_above_the_mutex), "normal", __LINE__);
+    CHECK(es_mutex_lock(&mutex) == ES_OK);
+    object_unlocks();
+}
+
 static void first_process(void *is_static)
 {
     first = es_self();
@@ -696,6 +724,7 @@ static void first_process(void *is_static)
         test_an_exception_leaves_es_blocking();
     test_an_exception_closes_the_blocks_of_c_code();
     test_an_uncaught_exception_runs_each_cleanup_once();
+    test_only_an_uncaught_exception_tells_the_next_owner_of_a_mutex();
 }
 
 int main(int count, char **arguments)
