@@ -616,10 +616,15 @@ static void exits_with_a_throwing_defer(void)
     es_defer(note_step, "1");
     es_defer(cleanup_throws, NULL);
     es_defer(note_step, "2");
-    es_exit(es_am_shutdown);
+    way_to_end();
 }
 
-static void exits_below_a_handler(void)
+static void end_by_pthread_exit(void)
+{
+    pthread_exit(NULL);
+}
+
+static void exits_below_an_object(void)
 {
     cxx->with_object(exits_with_a_throwing_defer, object_dies);
 }
@@ -678,7 +683,10 @@ static void test_an_uncaught_exception_runs_each_cleanup_once(void)
                 __LINE__);
     check_steps(throws_on_a_big_stack, "{nocatch,", "od", __LINE__);
     /* During an exit, the frames above the cleanup stay as they are. */
-    check_steps(exits_below_a_handler, "shutdown", "2od1", __LINE__);
+    way_to_end = end_by_exit;
+    check_steps(exits_below_an_object, "shutdown", "2od1", __LINE__);
+    way_to_end = end_by_pthread_exit;
+    check_steps(exits_below_an_object, "{nocatch,", "2od1", __LINE__);
     check_steps(owns_a_throwing_destructor, "normal", "odw", __LINE__);
     check_steps(has_a_throwing_terminate, "normal", "1od", __LINE__);
 }

@@ -15,6 +15,7 @@
 #include <threads.h>
 #define ES_NO_MARK /* this file calls the real functions */
 #include <engset/thread.h>
+#include "platform/personality.h"
 #include "proc/libc/jumps.h"
 #include "proc/process/defer.h"
 #include "proc/process/end.h"
@@ -141,6 +142,7 @@ static void leave_blocks(struct esi_process *self)
             defer = (struct esi_defer){NULL, block->handler, block->argument};
         }
         esi_leave();
+        ESI_STOP_EXCEPTIONS(); /* as in esi_defers_run() */
         defer.function(defer.argument);
         esi_enter();
     }
