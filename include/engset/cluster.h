@@ -12,10 +12,8 @@
 
 #include <engset/base.h>
 #include <engset/term.h>
-#ifndef __cplusplus
 #include <engset/call.h>
 #include <engset/match.h>
-#endif
 
 ES_BEGIN_DECLS
 
@@ -196,7 +194,6 @@ ES_API es_err es_io_write(const char *text);
 
 ES_END_DECLS
 
-#ifndef __cplusplus
 #include <engset/strict.h>
 
 /* Lets other nodes call the function `run`, es_term (es_term), under the name module:function/arity: with
@@ -217,7 +214,7 @@ ES_END_DECLS
     {                                                                                     \
         esi_export_add(&ESI_CAT(esi_exported_, number));                                  \
     }                                                                                     \
-    _Static_assert(1, "")
+    ESI_SEMICOLON
 
 /* Calls module:function(Arguments...) on another Erlang or Engset node, and waits for the result, at most
  * `timeout_ms`. `arguments` is a list.
@@ -242,5 +239,4 @@ ES_END_DECLS
  * erlang:spawn_link/4. */
 #define es_spawn_link_at(node, module, function, arguments, out) \
     esi_spawn_link_at((node), (module), (function), esi_lend(ES_T(arguments)), (out))
-#endif
 #endif

@@ -9,7 +9,7 @@
  *   functions of ES_EXPORT()                   are those of the current version
  *   static variables                           belong to one version: see es_persistent_typed()
  *
- * Source: Erlang's code loading; OTP release handling. C only. */
+ * Source: Erlang's code loading; OTP release handling. */
 #ifndef ENGSET_CODE_H
 #define ENGSET_CODE_H
 
@@ -44,7 +44,6 @@ struct esi_conversion {
 
 ES_END_DECLS
 
-#ifndef __cplusplus
 #include <engset/strict.h>
 
 /* ------------------------ the state of a behaviour */
@@ -99,22 +98,29 @@ ES_END_DECLS
 #define ESI_CONVERSION_(number, kind, behaviour, version, Old, function, To, From)                     \
     static es_err esi_convert_##number(void *to, const void *from, es_term extra)                      \
     {                                                                                                  \
-        return _Generic(&function, es_err(*)(To *, const From *, es_term)                              \
-                        : function)((To *)to, (const From *)from, extra);                              \
+        ESI_STATIC_ASSERT(ESI_HAS_TYPE(&function, __typeof__(es_err(*)(To *, const From *, es_term))), \
+                          #function " must be es_err (" #To " *, const " #From " *, es_term)");        \
+        return function((To *)to, (const From *)from, extra);                                          \
     }                                                                                                  \
     ESI_TYPE_MARKER(declared##number##_##behaviour, Old);                                              \
     ESI_CONVERSION_PART(number, kind, behaviour, version, declared##number##_##behaviour, sizeof(Old), \
                         esi_convert_##number)
 
+/* The string `text` if it is a literal, and else "". In C++ it must be a literal. */
+#ifdef __cplusplus
+#define ESI_IF_LITERAL(text) text
+#else
+#define ESI_IF_LITERAL(text) __builtin_choose_expr(__builtin_constant_p(text), text, "")
+#endif
+
 /* The part points into the section, so that the linker keeps that. */
-#define ESI_CONVERSION_PART(id, kind_, name_, version_, key, old_bytes, function)            \
-    __extension__ static const struct esi_conversion esi_listed_##id                         \
-        __attribute__((section(ESI_CONVERSIONS_SECTION))) = {                                \
-            (kind_), (old_bytes), sizeof(esi_state_of_##name_),                              \
-            __builtin_choose_expr(__builtin_constant_p(version_), version_, ""), #name_};    \
-    static ESI_PART(esi_conversion_##id, .kind = (kind_), .name = esi_listed_##id.behaviour, \
-                    .state_name = #key, .convert = (function), .state_bytes = (old_bytes),   \
-                    .version = (version_)) _Static_assert(1, "")
+#define ESI_CONVERSION_PART(id, kind_, name_, version_, key, old_bytes, function)                  \
+    __extension__ static const struct esi_conversion esi_listed_##id                               \
+        __attribute__((section(ESI_CONVERSIONS_SECTION))) = {                                      \
+            (kind_), (old_bytes), sizeof(esi_state_of_##name_), ESI_IF_LITERAL(version_), #name_}; \
+    static ESI_PART(esi_conversion_##id, .kind = (kind_), .name = esi_listed_##id.behaviour,       \
+                    .state_name = #key, .state_bytes = (old_bytes), .version = (version_),         \
+                    .convert = (function)) ESI_SEMICOLON
 
 /* ------------------------ other processes */
 
@@ -124,7 +130,7 @@ ES_END_DECLS
     extern struct esi_part function##_has_no_ES_FUNCTION __attribute__((visibility("hidden"))); \
     ESI_PART(function##_has_no_ES_FUNCTION, .kind = ESI_PART_FUNCTION, .name = #function,       \
              .what = (const void *)(uintptr_t)function)                                         \
-    _Static_assert(1, "")
+    ESI_SEMICOLON
 
 /* Returns the function of the same name in the current version of the caller's module; `function` itself if
  * that version has none. Both must have the same type. Call the result, or spawn it, before the next wait.
@@ -145,9 +151,6 @@ ES_END_DECLS
  * Messages that es_receive blocks have taken are freed, and so is the term of the last es_become(). If memory
  * runs out, the process exits with system_limit; a behaviour's process exits with {badarg, become}. Process
  * only (elsewhere it terminates the OS process with a message). Source: a tail call in Erlang. */
-#define es_become(...)    ESI_SPAWN_PICK(__VA_ARGS__, ESI_BECOME2, ESI_BECOME1, ~)(__VA_ARGS__)
-#define ESI_BECOME1(f)    ESI_IF_VALID((f)(), esi_become((void (*)(void))(f), (esi_argument){0, 0}))
-#define ESI_BECOME2(f, x) ESI_IF_VALID(ESI_CALL_WITH(f, x), esi_become((void (*)(void))(f), ESI_ARGUMENT(x)))
+#define es_become(...) ESI_BECOME(__VA_ARGS__)
 
-#endif
 #endif

@@ -77,7 +77,6 @@ ES_API ES_NORETURN void esi_service_main(const es_behaviour *service, es_term ar
 
 /* ------------------------ for clients */
 
-#ifndef __cplusplus
 /* The name of the published process of `service`, a string, wherever it runs: for es_call(), es_ask(),
  * es_cast(), es_send() and similar functions, also in a thread. A call waits for a holder within its timeout,
  * and is repeated only if it was certainly not delivered. es_try_call() returns
@@ -85,8 +84,7 @@ ES_API ES_NORETURN void esi_service_main(const es_behaviour *service, es_term ar
  *                            es_call() exits with {not_done, Text}
  *   ES_ETIMEOUT, ES_ECLOSED  unknown: the copy may have handled the request
  *   ES_EINVAL                this node knows no such service */
-#define ES_SERVICE_NAME(service) es_lend(ES_TUPLE(es_am_via, service))
-#endif
+#define ES_SERVICE_NAME(service) ESI_TEMPORARY(ESI_LEND(ES_TUPLE(es_am_via, service)))
 
 /* Return the published process, and its node. A listed node knows them from the holder; any other node looks
  * up the global name. ES_NO_PID, or an atom whose .w is 0: this node knows of no running copy.

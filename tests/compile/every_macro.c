@@ -1,5 +1,6 @@
 /* every_macro.c - uses each public macro that has parameters or opens a block. It is compiled, never run:
- * tests/source/test_public_headers.py checks that no compiler warns, and that no macro is missing here. */
+ * tests/source/test_public_headers.py checks that no compiler warns, and that no macro is missing here. It
+ * compiles this file as C++, too. */
 #include <engset.h>
 #include <engset/contract.h>
 #include <engset/http.h>
@@ -16,6 +17,7 @@ typedef struct {
     int32_t length;
     uint8_t bytes[60];
 } frame;
+#ifndef __cplusplus
 ES_STRUCT(frame, length, bytes);
 enum { SHORT_FRAME = 1, LONG_FRAME = 60 };
 ES_ENUM(frame, length, SHORT_FRAME, LONG_FRAME);
@@ -26,6 +28,7 @@ typedef struct {
     es_ref ref;
 } film;
 ES_STRUCT(film, ES_NESTED(frame, first), ES_NESTED(frame, more), title, ES_TRANSIENT(ref));
+#endif
 
 /* ------------------------ terms, messages, processes */
 
@@ -35,7 +38,7 @@ es_term terms(es_term term, es_builder *builder)
     es_build(builder, ES_CONS(1.5, ES_NIL));
     es_drop(es_term_to_binary(ES_T(node_down), 0));
     if (es_match(term, ES_TUPLE(put, &n, ES_ANY)))
-        return es_keep(ES_MAP(put, n, get, es_lend(ES_LIST("text", true))));
+        return es_keep(ES_MAP(put, n, get, ES_LIST("text", true)));
     return es_keep(ES_TUPLE());
 }
 
@@ -113,8 +116,10 @@ void receives(es_pid pid)
             es_send(pid, n);
         es_case_call(from, get)
             es_reply_to(from, n);
+#ifndef __cplusplus
         es_case_struct(frame, got)
             es_move(pid, got);
+#endif
         es_after(10)
             return;
     }
@@ -125,15 +130,23 @@ void receives(es_pid pid)
         __VA_ARGS__ \
     } while (0)
 
+void defers(void)
+{
+    es_defer(es_free, es_alloc(1));
+    es_defer(es_free, es_alloc(1));         /* two in one line */
+    BLOCK(es_defer(es_free, es_alloc(1));); /* in the argument of another macro */
+}
+
+#ifndef __cplusplus
 __typeof__(es_new(frame)) memory(es_pid pid, es_term message)
 {
     es_defer(es_free, es_new(frame));
-    es_defer(es_free, es_alloc(1));           /* two in one line */
-    BLOCK(es_defer(es_free, es_new(frame));); /* in the argument of another macro */
+    es_send(pid, es_lend(ES_LIST("text", true)));
     for (frame *made = es_new(frame); made; made = NULL)
         es_give(pid, made);
     return es_struct_of(frame, message);
 }
+#endif
 
 void calls(es_pid pid, es_requests *set, es_response *response, es_term *out)
 {
@@ -148,7 +161,8 @@ void calls(es_pid pid, es_requests *set, es_response *response, es_term *out)
     es_requests_add(set, request, get);
     es_requests_check(set, *out, true, response);
     es_drop(es_multi_call(ES_NIL, get, get, 10));
-    es_must(es_mutex_lock(&(es_mutex)ES_MUTEX_INIT));
+    es_mutex mutex = ES_MUTEX_INIT;
+    es_must(es_mutex_lock(&mutex));
 }
 
 int others(void)
@@ -160,6 +174,7 @@ int others(void)
 
 /* ------------------------ channels */
 
+#ifndef __cplusplus
 static void reads(es_chan_in(int) in)
 {
     int n;
@@ -206,6 +221,7 @@ int alternatives(es_chan(int) numbers, int fd, void *endpoint)
     }
     return n;
 }
+#endif
 
 /* ------------------------ behaviours */
 
@@ -225,7 +241,10 @@ static es_answer on_call(frame *self, es_term request, es_from from)
         return es_unknown(request);
     }
 }
-ES_SERVER(framer, frame, .call = on_call, .state = ES_STATE(frame));
+ES_SERVER(framer, frame, .call = on_call);
+#ifndef __cplusplus
+ES_SERVER(shown_framer, frame, .call = on_call, .state = ES_STATE(frame));
+#endif
 
 static es_err copies(frame *to, const frame *from, es_term extra)
 {
@@ -284,6 +303,7 @@ void inspects(es_pid pid, es_term *out)
     es_sys_no_debug(pid);
 }
 
+#ifndef __cplusplus
 static es_step locked(frame *self, const es_event *event)
 {
     es_next_event(ES_EVENT_INTERNAL, 1);
@@ -319,6 +339,7 @@ es_answer events(es_term *out, int n)
         return n > 1 ? es_remove_handler() : es_swap_handler(ok, which, ok);
     return es_with_swap(es_ok(), ok, which, ok);
 }
+#endif
 
 static es_term echoes(es_term args)
 {
@@ -326,7 +347,9 @@ static es_term echoes(es_term args)
 }
 
 ES_POOL(framers, .worker = &framer);
+#ifndef __cplusplus
 ES_SERVICE(framing, ES_START(framer), .nodes = ES_NODES("a@b"));
+#endif
 
 void tasks(es_pid *worker, es_term *out)
 {
@@ -336,12 +359,14 @@ void tasks(es_pid *worker, es_term *out)
     es_pool_call(put, get, 10, out);
     es_pool_take(put, 10, worker);
     es_pool_give(put, *worker);
+#ifndef __cplusplus
     es_service_hand_over("framing", ok);
+#endif
 }
 
 /* ------------------------ supervisors, applications, clusters */
 
-ES_SUPERVISOR(root, ES_CHILDREN({.id = "framer", ES_START(framer, .name = "framer")}, {ES_START(door)}));
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "framer", ES_START(framer, .name = "framer")}, {ES_START(framers)}));
 
 void supervises(es_pid pid, const es_child_spec *spec, es_child_counts *counted, es_term *out)
 {
@@ -389,6 +414,7 @@ ES_MAIN(args)
 
 ES_CONVERT_FIELDS(framer, "2");
 
+#ifndef __cplusplus
 typedef struct {
     es_chan_in(int) in;
     es_chan_out(int) outs[2];
@@ -399,6 +425,7 @@ void starts_stage(stage *s)
 {
     es_spawn(runs_stage, ES_WITH_ENDS(s, in, outs));
 }
+#endif
 
 frame *persists(void)
 {
@@ -431,7 +458,9 @@ static void answers(es_http *request)
 }
 ES_HTTP(web_door, .listener = {.setting = "web"}, ES_ROUTES({"GET /{name}", answers}, {"/", answers}));
 
+#ifndef __cplusplus
 ES_ENTITIES(keyed_framers, .server = &framer, .stored_version = 1);
+#endif
 ES_COUNTER(frames_total, "Frames.", "kind");
 ES_GAUGE(frames_waiting, "Frames that wait.");
 ES_HISTOGRAM(frame_seconds, (0.1, 1), "Time of a frame.");
@@ -439,13 +468,16 @@ ES_HISTOGRAM(frame_seconds, (0.1, 1), "Time of a frame.");
 void routes_and_counts(int key)
 {
     es_cast(ES_ENTITY("keyed_framers", key), 1);
+#ifndef __cplusplus
     es_must(es_entity_post(ES_ENTITY("keyed_framers", key), 1));
+#endif
     es_cast(ES_SERVICE_NAME("framing"), 1);
     es_counter_add(frames_total("short"), 1);
     es_gauge_set(frames_waiting(), 1);
     es_histogram_observe(frame_seconds(), 1);
 }
 
+#ifndef __cplusplus
 /* A descriptor fits an int without a cast, and still has its type. */
 #pragma GCC diagnostic push
 #pragma GCC diagnostic error "-Wconversion"
@@ -463,6 +495,7 @@ int opens(const es_address *at)
     return es_udp_open(at);
 }
 #pragma GCC diagnostic pop
+#endif
 
 int64_t uses_table(es_table table, es_pid heir)
 {
@@ -475,17 +508,19 @@ int64_t uses_table(es_table table, es_pid heir)
     if (es_table_update_field(table, 1, 0, "a") || es_table_increment_field(table, 1, 0, 1, &n) ||
         es_table_count(table, &n, ES_ANY) || es_table_delete_matching(table, ES_ANY, "a"))
         es_drop(es_table_select(table, ES_ANY, ES_ANY));
+#ifndef __cplusplus
     es_table_each(table, &n, ES_ANY)
         es_table_range(table, n, ES_ANY, ES_ANY, "a")
             es_table_values(table, 1, &n)
                 es_drop(es_table_get(table, n));
+#endif
     if (es_table_lookup(table, 1, &n) || es_table_take(table, 1, &n) || es_table_delete(table, 1) ||
         es_table_next(table, 1, &n, ES_ANY) || es_table_previous(table, 1, &n, ES_ANY))
         es_table_free(table);
     return es_table_info_get(table, &info) ? es_table_size(table) : n;
 }
 
-ES_SQL(shop_database, .address = "shop.db", ES_MIGRATIONS({1, .sql = "CREATE TABLE t (v TEXT)"}));
+ES_SQL(shop_database, .address = "shop.db", ES_MIGRATIONS({.number = 1, .sql = "CREATE TABLE t (v TEXT)"}));
 
 char *queries(void)
 {
@@ -497,6 +532,7 @@ char *queries(void)
     return es_sql_to_json(rows);
 }
 
+#ifndef __cplusplus
 es_err lists(size_t *sum)
 {
     es_listing listing = {.service = "keyed_framers"};
@@ -505,3 +541,4 @@ es_err lists(size_t *sum)
         *sum += one.length;
     return listing.error;
 }
+#endif
