@@ -93,7 +93,7 @@
 extern "C++" {
 template <class T, size_t count> static inline auto esi_array(T (&&elements)[count]) -> T (&)[count]
 {
-    return elements;
+    return static_cast<T(&)[count]>(elements);
 }
 
 template <class T> static inline T *esi_address(T &&value)
