@@ -49,7 +49,8 @@ def fault_of(root: pathlib.Path, file: pathlib.Path, compiler: compilers.Compile
     lines = wanted.get(f'lines-{compiler.family}', wanted.get('lines'))
     if lines:
         flags.append('-fdiagnostics-show-caret' if compiler.family == 'gcc' else '-fcaret-diagnostics')
-    status, said = compiler.run('-std=gnu17', '-O1', '-Wall', '-Wextra', '-Werror', *source_tree.consumer_cflags(root), *flags,
+    standard = [] if 'c++' in flags else ['-std=gnu17']
+    status, said = compiler.run(*standard, '-O1', '-Wall', '-Wextra', '-Werror', *source_tree.consumer_cflags(root), *flags,
                                 '-I', root / 'include', '-S', file, '-o', '/dev/null')
     if expect == 'clean':
         return f'{file}: {compiler} should compile it without a word, but says:\n{said}' if status or said else ''

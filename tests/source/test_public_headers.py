@@ -4,7 +4,8 @@ Each compiler of compilers.py gets -Wall -Wextra -Wpedantic, and compiles
 
   - all headers, from the first to the last and back, before and after <errno.h> and <pthread.h>, as C11, C17, C23,
     C++17 and C++23. These two matter because engset.h gives errno and pthread_self() another meaning, whatever comes first;
-  - tests/compile/every_macro.c, and all headers as C++, at -O0 and -O2, with and without _FORTIFY_SOURCE.
+  - tests/compile/every_macro.c, and all headers as C++, at -O0 and -O2, with and without _FORTIFY_SOURCE;
+  - every_macro.c as C++20 and C++23.
 
 What a header lacks depends on the language alone, so each is tried by itself once as C and once as C++, with no other one before it.
 """
@@ -62,6 +63,11 @@ def macro_jobs(tried: list[compilers.Compiler], root: pathlib.Path) -> list[Job]
     return [(compiler, f'-x c {way}', (root / MACROS).read_text(), MACROS) for compiler in tried for way in ways]
 
 
+def cplusplus_macro_jobs(tried: list[compilers.Compiler], root: pathlib.Path) -> list[Job]:
+    ways = ['-std=c++20 -O1 -S -o /dev/null', '-std=c++2b -fsyntax-only']
+    return [(compiler, f'-x c++ {way}', (root / MACROS).read_text(), MACROS) for compiler in tried if compiler.has_cplusplus for way in ways]
+
+
 def fault_of(root: pathlib.Path, job: Job) -> str:
     """What is wrong, or nothing."""
     compiler, flags, text, what = job
@@ -97,7 +103,7 @@ def main() -> None:
     root, build = source_tree.arguments()
     tried = compilers.chosen(build)
     headers = [str(header.relative_to(root / 'include')) for header in source_tree.sources(root, 'include', endings=('.h',))]
-    jobs = macro_jobs(tried, root) + header_jobs(tried, 'c', headers)
+    jobs = macro_jobs(tried, root) + cplusplus_macro_jobs(tried, root) + header_jobs(tried, 'c', headers)
     jobs += header_jobs([compiler for compiler in tried if compiler.has_cplusplus], 'c++', headers)
     faults = [fault for fault in source_tree.in_parallel(lambda job: fault_of(root, job), jobs) if fault]
     for compiler in [compiler for compiler in tried if compiler.has_cplusplus][:1]:

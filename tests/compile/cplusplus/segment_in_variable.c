@@ -1,0 +1,8 @@
+// expect: lasts only until the end of its statement
+// flags: -x c++ -std=c++20
+#include <engset.h>
+void run(es_pid to)
+{
+    auto kept = ES_UINT(8, 1); /* here */
+    es_send(to, 1);
+}
