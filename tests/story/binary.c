@@ -38,10 +38,12 @@ static void echoes(void)
 STORY(ask_binds_integers_and_refuses_bytes, "")
 {
     int16_t n = 0;
-    es_bin bytes;
     es_pid echo = es_spawn(echoes);
+#ifndef __cplusplus /* there no variable can hold the pattern */
+    es_bin bytes;
     es_literal lends = ES_BINARY(ES_SIZED(8, ES_BINARY(ES_REST(&bytes))));
     EXPECT(es_try_ask(echo, "\1a", STORY_PATIENCE_MS, lends) == ES_EINVAL);
+#endif
     es_ask(echo, ES_BINARY(ES_UINT(16, 0xfeff)), STORY_PATIENCE_MS, ES_BINARY(ES_INT_LE(16, &n)));
     EXPECT(n == -2);
 }
@@ -65,7 +67,7 @@ STORY(a_float_is_rounded_to_its_segment_and_to_its_variable, "")
 static void nest(es_literal inner, int depth)
 {
     if (depth > 0)
-        nest(ES_BINARY(inner), depth - 1);
+        nest(ESI_USE(ES_BINARY(inner)), depth - 1);
 }
 
 /* clang-format off */
@@ -86,7 +88,7 @@ static void nest(es_literal inner, int depth)
     m(ES_BINARY(ES_BYTES(ES_ANY, &bytes)), "segment 1: the count is not an integer") \
     m(ES_BINARY(ES_UINT(8, ES_NIL)), "segment 1: the value is not a 64-bit integer") \
     m(ES_BINARY(es_none()), "segment 1: the value is not a binary") \
-    m(nest(ES_T("a"), 17), "ES_BINARY() is nested more than 16 deep") \
+    m(nest(ESI_T("a"), 17), "ES_BINARY() is nested more than 16 deep") \
     m(!es_pack(NULL, 0, ES_REST(&bytes)), "es_pack() takes values, not ES_ANY or the address of a variable") \
     m(es_get_bin(es_lend(ES_BINARY("a")), &bytes), \
       "a literal of ES_BINARY() has no bytes to lend: es_keep() joins its segments")

@@ -85,7 +85,8 @@ STORY(a_receive_takes_what_matches_and_leaves_the_rest, "SIG-03")
 STORY(a_guard_sees_a_message_with_priority_once, "")
 {
     int shown = 0;
-    EXPECT(es_send_priority(es_alias(ES_ALIAS_EXPLICIT_UNALIAS | ES_ALIAS_PRIORITY), one) == ES_OK);
+    EXPECT(es_send_priority(es_alias((es_alias_mode)(ES_ALIAS_EXPLICIT_UNALIAS | ES_ALIAS_PRIORITY)), one) ==
+           ES_OK);
     EXPECT(!there_is(two)); /* the message is now in the mailbox */
     es_receive {
         es_case_when(ES_ANY, (shown++, false)) {

@@ -6,9 +6,7 @@
 #include <engset/sys.h>
 #include "story.h"
 #include "quiet.h"
-#include "base/fail.h"
 #include "platform/sanitize.h"
-#include "proc/call/call.h"
 
 ES_ATOMS(add, get, later, stop_it, stop_silently, crash, exit_r, nonsense, idle, ignore, slow, boom, r, told,
          leave_early, reply_and_crash, quit, continued, first, second, third, bad, linked);
@@ -18,7 +16,12 @@ typedef struct {
     int64_t asked;
 } counter;
 
+#ifdef __cplusplus
+#define COUNTER_STATE NULL
+#else
 ES_STRUCT(counter, total, asked);
+#define COUNTER_STATE ES_STATE(counter)
+#endif
 
 /* The name of the process that is told what the server did. */
 static inline es_atom watcher_name(void)
@@ -146,7 +149,7 @@ static inline void counter_terminate(counter *self, es_term reason)
 
 ES_SERVER(counter_server, counter, .init = counter_init, .call = counter_call, .cast = counter_cast,
           .info = counter_info, .continued = counter_continued, .terminate = counter_terminate,
-          .state = ES_STATE(counter));
+          .state = COUNTER_STATE);
 
 /* Registers the calling process as the one that is told. */
 static inline void listen_to_it(void)
@@ -253,8 +256,8 @@ static inline es_answer early_info(early *self, es_term message)
     return es_noreply();
 }
 
-ES_SERVER(early_server, early, .init = early_init, .continued = early_continue, .timeout = early_timeout,
-          .call = early_call, .info = early_info);
+ES_SERVER(early_server, early, .init = early_init, .call = early_call, .info = early_info,
+          .continued = early_continue, .timeout = early_timeout);
 
 typedef struct {
     int64_t nothing;

@@ -286,7 +286,7 @@ SIMULATED_STORY(a_change_of_code_gets_its_arguments_and_may_be_refused, "")
     EXPECT(es_sys_change_code(p, x, x) == ES_EINVAL && detail_has(es_strerror(ES_EPROTO)));
 }
 
-static bool answers(es_pid p, es_literal request, const char *expected)
+static bool answers(es_pid p, es_term request, const char *expected)
 {
     es_term answer;
     es_send(p, ES_TUPLE(es_am_system, ES_TUPLE(es_self(), a_server), request));
@@ -302,7 +302,7 @@ SIMULATED_STORY(a_request_of_sys_waits_five_seconds_and_may_be_unknown, "")
     es_pid deaf = es_spawn(waits);
     EXPECT(took_ms(EXPECT(es_sys_get_state(deaf, &out) == ES_ETIMEOUT)) == 5000);
     EXPECT(es_sys_suspend(dead_pid()) == ES_ECLOSED && es_sys_get_log(a_server, &out) == ES_ECLOSED);
-    EXPECT(answers(started(), ES_T(x), "{error,{unknown_system_msg,x}}"));
+    EXPECT(answers(started(), es_lend(x), "{error,{unknown_system_msg,x}}"));
 }
 
 static bool has_log(es_pid p, const char *expected)
@@ -323,7 +323,7 @@ LOGGED_STORY(a_log_keeps_its_newest_events_in_order_when_its_size_changes)
     es_send(p, 7);
     EXPECT(es_sys_trace(p, false) == ES_OK && es_sys_statistics(p, false) == ES_OK &&
            has_log(p, "[{in,5},{in,6},{in,7}]"));
-    EXPECT(answers(p, ES_TUPLE(es_am_debug, ES_TUPLE(es_am_log, true)), "ok") &&
+    EXPECT(answers(p, es_lend(ES_TUPLE(es_am_debug, ES_TUPLE(es_am_log, true))), "ok") &&
            es_sys_no_debug(p) == ES_OK && has_log(p, "[]"));
 }
 
@@ -333,7 +333,7 @@ SIMULATED_STORY(a_log_without_a_size_has_ten_events_or_keeps_its_size, "")
         es_term events = es_none();
         es_pid p = started();
         EXPECT(es_sys_log(p, size) == ES_OK &&
-               answers(p, ES_TUPLE(es_am_debug, ES_TUPLE(es_am_log, true)), "ok"));
+               answers(p, es_lend(ES_TUPLE(es_am_debug, ES_TUPLE(es_am_log, true))), "ok"));
         for (int i = 0; i < 12; i++)
             es_send(p, es_am_ok);
         EXPECT(es_sys_get_log(p, &events) == ES_OK && es_list_length(events) == (size ? size : 10));

@@ -123,6 +123,7 @@ STORY(a_suspended_server_handles_messages_later_and_in_order, "SYS-01 SYS-02")
     EXPECT(heard(es_am_terminate, r));
 }
 
+#ifndef __cplusplus /* it needs ES_STRUCT() */
 STORY(a_servers_state_can_be_seen_and_replaced, "SYS-03 SYS-04")
 {
     es_term state = es_none();
@@ -137,6 +138,7 @@ STORY(a_servers_state_can_be_seen_and_replaced, "SYS-03 SYS-04")
     EXPECT(es_sys_change_code(p, none, none) == ES_EINVAL);
     EXPECT(es_sys_suspend(p) == ES_OK && es_sys_change_code(p, none, none) == ES_OK);
 }
+#endif
 
 int main(void)
 {

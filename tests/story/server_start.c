@@ -97,7 +97,7 @@ STORY(the_reason_of_a_failed_start_is_in_its_message, "")
 STORY(a_start_that_takes_too_long_leaves_no_process, "GSV-05 SYS-07")
 {
     es_pid pid = ES_NO_PID;
-    EXPECT(es_try_start(ES_WITH(.name = "a_server", .link = true, .start_timeout_ms = 5), &counter_server,
+    EXPECT(es_try_start(ES_WITH(.link = true, .name = "a_server", .start_timeout_ms = 5), &counter_server,
                         ES_TUPLE(slow, 10000), &pid, NULL) == ES_ETIMEOUT);
     EXPECT(es_pid_is_none(es_whereis(a_server)));
     EXPECT(is_quiet());
@@ -118,7 +118,7 @@ STORY(a_start_that_failed_leaves_no_process, "")
     es_pid pid;
     es_term why = es_none();
     for (long n = rounds(10000); n > 0; n--) {
-        const es_spawn_options *named = ES_WITH(.name = "a_server");
+        const es_spawn_options options = {.name = "a_server"}, *named = &options;
         EXPECT(es_try_start(named, &counter_server, ignore, &pid, NULL) == ES_EIGNORE);
         EXPECT(es_try_start(named, &counter_server, ES_TUPLE(es_am_stop, r), &pid, NULL) == ES_ECLOSED);
         EXPECT(es_try_start(named, &counter_server, ES_TUPLE(exit_r, r), &pid, &why) == ES_ECLOSED);
@@ -132,7 +132,7 @@ STORY(a_start_under_a_taken_name_gives_the_process_that_has_it, "GSV-06")
     es_pid pid, holder;
     es_trap_exit(true);
     es_pid p = es_start_opt(ES_WITH(.name = "a_server"), &counter_server, 0);
-    EXPECT(es_try_start(ES_WITH(.name = "a_server", .link = true), &counter_server, 0, &pid, &why) ==
+    EXPECT(es_try_start(ES_WITH(.link = true, .name = "a_server"), &counter_server, 0, &pid, &why) ==
            ES_ETAKEN);
     EXPECT(es_match(why, ES_TUPLE(es_am_already_started, &holder)) && es_pid_equal(holder, p));
     EXPECT(is_quiet());
@@ -152,7 +152,7 @@ STORY(of_a_process_that_is_killed_in_init_no_exit_message_remains, "")
     es_pid pid;
     es_trap_exit(true);
     es_spawn(kills_by_name);
-    EXPECT(es_try_start(ES_WITH(.name = "a_server", .link = true), &counter_server, ES_TUPLE(slow, 10000),
+    EXPECT(es_try_start(ES_WITH(.link = true, .name = "a_server"), &counter_server, ES_TUPLE(slow, 10000),
                         &pid, &why) == ES_ECLOSED &&
            es_is(why, es_am_killed));
     EXPECT(is_quiet());

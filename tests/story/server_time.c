@@ -1,6 +1,8 @@
 /* server_time.c - idle times, and servers that go on with `continue`. */
 #include "expect.h"
 #include "server.h"
+#include "base/fail.h"
+#include "proc/call/call.h"
 
 ES_ATOMS(none, ping);
 

@@ -60,7 +60,8 @@ static inline void story_begin(void (*body)(void))
 static inline void play_real(void (*body)(void))
 {
     story_begin(body);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 2}), "real node", 0);
+    const es_options options = {.schedulers = 2};
+    story_check(es_run(story_first, NULL, &options), "real node", 0);
 }
 
 /* Plays it in simulated worlds with the seeds 1 to `seeds`; in one world if there are few rounds. */

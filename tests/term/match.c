@@ -9,9 +9,16 @@
 
 ES_ATOMS(ping, pong, add);
 
+/* A term for a variable. tests/cxx compiles this file as C++, where a literal would not last. */
+#ifdef __cplusplus
+#define STORED(x) es_keep(x)
+#else
+#define STORED(x) es_lend(x)
+#endif
+
 static void test_values_match_themselves_and_nothing_else(void **state)
 {
-    es_term term = es_lend(ES_TUPLE(ping, 1, 2.5, "bytes", ES_LIST(1, 2), ES_NIL, true));
+    es_term term = STORED(ES_TUPLE(ping, 1, 2.5, "bytes", ES_LIST(1, 2), ES_NIL, true));
     (void)state;
     assert_true(es_match(term, ES_TUPLE(ping, 1, 2.5, "bytes", ES_LIST(1, 2), ES_NIL, true)));
     assert_true(es_match(term, ES_TUPLE(ping, ES_ANY, ES_ANY, ES_ANY, ES_ANY, ES_ANY, ES_ANY)));
@@ -77,7 +84,7 @@ static void test_binders_take_their_own_type_alone(void **state)
     es_bin bin = {0};
     bool yes = false;
     es_term any = {0};
-    es_term term = es_lend(ES_TUPLE(here, there, ref, port, ping, "text", true, ES_TUPLE(1)));
+    es_term term = STORED(ES_TUPLE(here, there, ref, port, ping, "text", true, ES_TUPLE(1)));
     (void)state;
     assert_true(es_match(term, ES_TUPLE(&pid, ES_ANY, &got_ref, &got_port, &atom, &bin, &yes, &any)));
     assert_true(es_pid_equal(pid, here) && es_ref_equal(ref, got_ref) && es_port_equal(port, got_port) &&
@@ -110,7 +117,7 @@ static void test_lists_come_apart(void **state)
 static void test_a_map_in_a_pattern_asks_for_its_keys_and_a_bound_map_for_all(void **state)
 {
     int64_t n = 0, m = 0;
-    es_term term = es_lend(ES_MAP(ping, 1, pong, 2, "key", 3, 1.0, 4, 1, 5));
+    es_term term = STORED(ES_MAP(ping, 1, pong, 2, "key", 3, 1.0, 4, 1, 5));
     uint64_t words[32];
     struct esi_offheap *chain = NULL;
     es_term real = esi_term_copy(es_lend(ES_MAP(ping, 1)), words, &chain);
@@ -156,9 +163,9 @@ static es_bin bound_bin;
 static bool try_pattern(int number, es_term term, uint32_t *tag)
 {
     switch (number) {
-#define PATTERN(number, literal)               \
-    case number:                               \
-        *tag = esi_pattern_tag(ES_T(literal)); \
+#define PATTERN(number, literal)                \
+    case number:                                \
+        *tag = esi_pattern_tag(ESI_T(literal)); \
         return es_match(term, literal)
         PATTERN(0, ping);
         PATTERN(1, ES_TUPLE(ping));
@@ -199,27 +206,27 @@ static void test_the_tags_of_a_pattern_and_of_a_term_it_matches_always_meet(void
 {
     const es_ref one = {1, 0, 0, 0, 0, 0}, far = {1, 0, 7, 1, 3, 3};
     const es_term terms[] = {
-        es_lend(ping),
-        es_lend(true),
-        es_lend(1),
-        es_lend(one),
-        es_lend("x"),
+        STORED(ping),
+        STORED(true),
+        STORED(1),
+        STORED(one),
+        STORED("x"),
         es_nil(),
-        es_lend(ES_LIST(1)),
-        es_lend(ES_MAP(1, 2)),
-        es_lend(ES_TUPLE()),
-        es_lend(ES_TUPLE(ping)),
-        es_lend(ES_TUPLE(ping, 1)),
-        es_lend(ES_TUPLE(pong, 1)),
-        es_lend(ES_TUPLE(true, 1)),
-        es_lend(ES_TUPLE(one, 1)),
-        es_lend(ES_TUPLE(far, 1)),
-        es_lend(ES_TUPLE(1, 1)),
-        es_lend(ES_TUPLE(((es_pid){1, 0, 0}), 1)),
-        es_lend(ES_TUPLE(((es_pid){1, 2, 0}), 1)),
-        es_lend(ES_TUPLE("x", 1)),
-        es_lend(ES_TUPLE(ES_TUPLE(ping), 1)),
-        es_lend(ES_TUPLE(ping, 1, 2, 3, 4, 5)),
+        STORED(ES_LIST(1)),
+        STORED(ES_MAP(1, 2)),
+        STORED(ES_TUPLE()),
+        STORED(ES_TUPLE(ping)),
+        STORED(ES_TUPLE(ping, 1)),
+        STORED(ES_TUPLE(pong, 1)),
+        STORED(ES_TUPLE(true, 1)),
+        STORED(ES_TUPLE(one, 1)),
+        STORED(ES_TUPLE(far, 1)),
+        STORED(ES_TUPLE(1, 1)),
+        STORED(ES_TUPLE(((es_pid){1, 0, 0}), 1)),
+        STORED(ES_TUPLE(((es_pid){1, 2, 0}), 1)),
+        STORED(ES_TUPLE("x", 1)),
+        STORED(ES_TUPLE(ES_TUPLE(ping), 1)),
+        STORED(ES_TUPLE(ping, 1, 2, 3, 4, 5)),
     };
     int matches = 0, skipped = 0;
     uint32_t tag = 0;
@@ -250,7 +257,7 @@ static void test_random_terms_match_themselves_and_their_tags_meet(void **state)
         for (int number = 0; number < 30; number++)
             if (try_pattern(number, a.term, &tag))
                 assert_true(esi_tag_may_match(tag, esi_term_tag(a.term)));
-        assert_true(esi_tag_may_match(esi_pattern_tag(ES_T(b.term)), esi_term_tag(a.term)));
+        assert_true(esi_tag_may_match(esi_pattern_tag(ESI_T(b.term)), esi_term_tag(a.term)));
         esi_parse_free(&a);
         esi_parse_free(&b);
     }
@@ -262,21 +269,24 @@ static void test_each_kind_of_integer_keeps_its_value(void **state)
     enum __attribute__((packed)) { SMALL = 200 } small = SMALL;
     es_err error = ES_ENOMEM;
     const volatile short negative = -3;
-    _Atomic long atomic = LONG_MIN;
+    _Atomic(long) atomic = LONG_MIN;
     struct {
         bool flag : 1;
     } bits = {true};
     (void)state;
-    es_term term = es_lend(ES_TUPLE(colour, small, error, negative, atomic, bits.flag, (signed char)-128,
-                                    (unsigned char)255, (unsigned short)65535, UINT_MAX, ULLONG_MAX, 0.5f));
+    es_term term = STORED(ES_TUPLE(colour, small, error, negative, atomic, bits.flag, (signed char)-128,
+                                   (unsigned char)255, (unsigned short)65535, UINT_MAX, ULLONG_MAX, 0.5f));
     struct esi_parse_result expected = parsed("{1, 200, -1, -3, -9223372036854775808, true, -128, 255, "
                                               "65535, 4294967295, 18446744073709551615, 0.5}");
     assert_true(es_equal(term, expected.term));
     esi_parse_free(&expected);
+#ifndef __cplusplus
     assert_true(es_match(es_lend(0), &colour));
     assert_int_equal(colour, RED);
+#endif
 }
 
+#ifndef __cplusplus
 /* gcc's preprocessor looks for nested literals: see engset/overload.h. */
 static void test_an_expression_that_resembles_a_literal_keeps_its_type(void **state)
 {
@@ -300,6 +310,7 @@ static void test_an_expression_that_resembles_a_literal_keeps_its_type(void **st
 #undef add
 #undef BRACES
 }
+#endif
 
 int main(void)
 {
@@ -314,7 +325,9 @@ int main(void)
         cmocka_unit_test(test_the_tags_of_a_pattern_and_of_a_term_it_matches_always_meet),
         cmocka_unit_test(test_random_terms_match_themselves_and_their_tags_meet),
         cmocka_unit_test(test_each_kind_of_integer_keeps_its_value),
+#ifndef __cplusplus
         cmocka_unit_test(test_an_expression_that_resembles_a_literal_keeps_its_type),
+#endif
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
