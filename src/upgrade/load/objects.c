@@ -1,14 +1,38 @@
 /* objects.c - reads the symbols of a module's metrics, contracts and databases. */
 #include "upgrade/load/objects.h"
 
+#include <ctype.h>
 #include <dlfcn.h>
 #include <engset/contract.h>
 #include <engset/metrics.h>
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <string.h>
 #include "backtrace/elf.h"
 #include "base/alloc.h"
 #include "behaviour/part.h"
+
+enum { NAME_BYTES = 256 };
+
+/* Returns the name that a variable has in the source. C++ mangles that of a static one, `_ZL4jobs`, and of one
+ * in a namespace, `_ZN4shop4jobsE`. The result may be a copy in `buffer`. */
+static const char *symbol_source_name(const char *symbol, char buffer[static NAME_BYTES])
+{
+    if (strncmp(symbol, "_ZL", 3) != 0 && strncmp(symbol, "_ZN", 3) != 0)
+        return symbol;
+    const char *name = symbol;
+    for (const char *at = symbol + 2;;) {
+        at += strspn(at, "NL");
+        char *start;
+        const size_t length = isdigit((unsigned char)*at) ? strtoul(at, &start, 10) : 0;
+        if (length == 0 || length >= NAME_BYTES || length > strlen(start))
+            return name;
+        memcpy(buffer, start, length);
+        buffer[length] = '\0';
+        name = buffer;
+        at = start + length;
+    }
+}
 
 /* False: the symbol is of no interest. */
 static bool object_classify(const ElfW(Sym) * symbol, const char *name, struct esi_object *out)
@@ -36,7 +60,9 @@ static es_err objects_read_table(const struct esi_elf *elf, const ElfW(Shdr) * t
     char *names = esi_elf_read(elf, strings);
     es_err error = symbols && names ? ES_OK : ES_ENOMEM;
     for (size_t i = 0; error == ES_OK && i < table->sh_size / sizeof *symbols; i++) {
-        const char *name = symbols[i].st_name < strings->sh_size ? names + symbols[i].st_name : "";
+        char buffer[NAME_BYTES];
+        const char *symbol = symbols[i].st_name < strings->sh_size ? names + symbols[i].st_name : "";
+        const char *name = symbol_source_name(symbol, buffer);
         struct esi_object found = {.next = *out, .address = (const void *)(base + symbols[i].st_value)};
         if (!object_classify(&symbols[i], name, &found))
             continue;
