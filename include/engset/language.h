@@ -1,4 +1,4 @@
-/* engset/language.h - for other headers: what C and C++ spell differently, so that each macro is written once.
+/* engset/language.h - for other headers: what C and C++ spell differently, so that a macro is written once.
  *
  * The languages differ most in temporary objects. A compound literal of C lasts until the end of its block,
  * and a temporary of C++ only until the end of its statement. So in C++ a macro whose value points to a
