@@ -17,7 +17,7 @@ int failures;
 
 void fail(const char *condition, int line)
 {
-    std::fprintf(stderr, "features.cpp:%d: %s\n", line, condition);
+    std::printf("features.cpp:%d: %s\n", line, condition);
     failures++;
 }
 
@@ -144,6 +144,8 @@ void holds_resources(es_term how)
         es_spawn(kills, es_self());
         es_sleep(ES_INFINITY);
     }
+    if (es_match(how, "fault"))
+        __builtin_trap();
 }
 
 std::string released_after(const char *how)
@@ -159,7 +161,8 @@ void only_unwinding_runs_destructors()
 {
     CHECK(released_after("return") == "LDO");
     CHECK(released_after("exit") == "DO");
-    CHECK(released_after("kill") == "O");
+    CHECK(released_after("kill") == "DO");
+    CHECK(released_after("fault") == "O");
 }
 } // namespace
 

@@ -43,7 +43,8 @@ def main() -> None:
         assert output_of(example, *STRICT) == expected
 
         # An optimizer reuses the memory of a temporary that has ended.
-        assert output_of(HERE / 'features.cpp', *STRICT, '-O1') == 'passed\n'
+        verdict = output_of(HERE / 'features.cpp', *STRICT, '-O1')
+        assert verdict == 'passed\n', verdict
 
         support = [f'{folder}/case.o', f'{folder}/quiet.o']
         os_process.run(*cc, *private, '-std=gnu2x', '-c', root / 'tests/support/case.c', HERE / 'quiet.c', cwd=folder)
