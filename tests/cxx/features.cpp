@@ -144,6 +144,8 @@ void holds_resources(es_term how)
         es_spawn(kills, es_self());
         es_sleep(ES_INFINITY);
     }
+    if (es_match(how, "throw"))
+        throw std::runtime_error("nothing catches it");
     if (es_match(how, "fault"))
         __builtin_trap();
 }
@@ -160,6 +162,7 @@ std::string released_after(const char *how)
 void only_unwinding_runs_destructors()
 {
     CHECK(released_after("return") == "LDO");
+    CHECK(released_after("throw") == "LDO");
     CHECK(released_after("exit") == "DO");
     CHECK(released_after("kill") == "DO");
     CHECK(released_after("fault") == "O");
