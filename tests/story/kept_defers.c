@@ -185,6 +185,32 @@ INTERRUPT_STORY(a_function_unlocks_a_pthread_mutex_on_the_thread_that_has_locked
         pthread_mutex_unlock(&plain_lock);
 }
 
+static pthread_mutex_t condition_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void waits_for_condition(es_term unused)
+{
+    static pthread_cond_t never = PTHREAD_COND_INITIALIZER;
+    (void)unused;
+    pthread_mutex_lock(&condition_lock);
+    es_defer(note, "!"); /* as an unlock, which would release another thread's lock */
+    es_send(tester, ready);
+    for (;;)
+        pthread_cond_wait(&never, &condition_lock);
+}
+
+INTERRUPT_STORY(no_function_runs_without_the_mutex_of_a_condition_wait)
+{
+    begin();
+    es_ref monitor;
+    const es_pid pid = es_spawn_monitor(&monitor, waits_for_condition, 0);
+    EXPECT(got(ready));
+    pthread_mutex_lock(&condition_lock); /* so it has begun to wait */
+    pthread_mutex_unlock(&condition_lock);
+    es_send_exit(pid, es_am_kill);
+    EXPECT(got_down(monitor, pid, es_am_killed));
+    EXPECT_TEXT(trace, "");
+}
+
 /* Sanitizers must see each jump, and clang has the builtin only on some processors. */
 #if defined(__x86_64__) && !ESI_ASAN && !ESI_TSAN
 static void *jump_target[5];
@@ -195,6 +221,13 @@ static __attribute__((noinline)) void jumps_unseen(void)
     __builtin_longjmp(jump_target, 1);
 }
 
+/* Only a frame that has been overwritten shows that its block is gone. */
+static __attribute__((noinline)) void overwrites_frames(void)
+{
+    char bytes[4096];
+    explicit_bzero(bytes, sizeof bytes);
+}
+
 static void waits_after_jump(es_term unused)
 {
     (void)unused;
@@ -202,6 +235,7 @@ static void waits_after_jump(es_term unused)
     if (!esi_shadow_is_on()) {
         if (!__builtin_setjmp(jump_target))
             jumps_unseen();
+        overwrites_frames();
     }
     es_send(tester, ready);
     waits();
@@ -493,6 +527,65 @@ REAL_STORY(a_function_may_wait_for_the_descriptor_for_which_its_process_was_wait
     EXPECT(trace[0] == 'd' || es_now_ns() > second_ns);
     close(ends[0]);
     close(ends[1]);
+}
+
+static _Atomic(bool) may_finish;
+
+static void job_holds(void *unused)
+{
+    (void)unused;
+    note("h");
+    while (!may_finish)
+        usleep(1000);
+}
+
+static void job_notes(void *letter)
+{
+    note(letter);
+}
+
+static void job_run(void (*job)(void *), char letter)
+{
+    es_must(es_blocking(job, &letter, 1, ES_INFINITY));
+}
+
+static void holds_the_only_thread(void)
+{
+    job_run(job_holds, 0);
+}
+
+static void frees_the_thread(void *unused)
+{
+    (void)unused;
+    may_finish = true;
+    job_run(job_notes, 'd');
+}
+
+static void queues_a_job(void)
+{
+    es_defer(frees_the_thread, NULL);
+    job_run(job_notes, '!');
+}
+
+static void kills_a_queued_caller(void *unused)
+{
+    (void)unused;
+    begin();
+    es_spawn(holds_the_only_thread);
+    while (trace_length == 0)
+        es_sleep(1);
+    const es_pid pid = es_spawn(queues_a_job);
+    await_waiting(pid);
+    es_send_exit(pid, es_am_kill);
+    wait_for_end(pid);
+    may_finish = true;
+    EXPECT(!strchr(trace, '!'));
+}
+
+CASE(a_queued_blocking_call_does_not_start_during_the_functions, 1, "")
+{
+    story_check(es_run(kills_a_queued_caller, NULL, &(es_options){.blocking_thread_limit = 1}), "real node",
+                0);
 }
 
 static void sends_to_full(void *letter)

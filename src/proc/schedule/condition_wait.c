@@ -18,6 +18,7 @@
 #include "proc/libc/locks.h"
 #include "proc/node/node.h"
 #include "proc/process/defer.h"
+#include "proc/process/defer.h"
 #include "proc/process/end_state.h"
 #include "proc/process/limit_kill.h"
 #include "proc/schedule/address_wait.h"
@@ -127,8 +128,8 @@ ESI_CHECK_INLINE bool wait_finish_dedicated(void)
 
 /* False: the caller has kept the mutex, and libc must wait, or report the timeout or the error. Once the mutex
  * was unlocked, the condition variable may be destroyed. */
-static bool condition_wait(void *condition, void *mutex, bool is_c11, clockid_t clock,
-                           const struct timespec *end, int *result)
+static bool condition_emulate(void *condition, void *mutex, bool is_c11, clockid_t clock,
+                              const struct timespec *end, int *result)
 {
     const uint64_t left_ns = esi_time_left_ns(clock, end, CONDITION_CHECK_NS);
     struct esi_address_wait *wait = left_ns ? esi_address_wait_begin(condition) : NULL;
@@ -144,6 +145,30 @@ static bool condition_wait(void *condition, void *mutex, bool is_c11, clockid_t 
     if (*result == 0 && !is_woken && esi_time_left_ns(clock, end, 1) == 0)
         *result = is_c11 ? thrd_timedout : ETIMEDOUT;
     return true;
+}
+
+static void defers_skip_rest(void *unused)
+{
+    (void)unused;
+    esi_defers_drop_after(esi_enter(), 0);
+    esi_leave();
+}
+
+/* A process that is killed in this wait lacks the mutex, and a deferred unlock would release another thread's. So the
+ * innermost deferred function cancels the others. */
+static bool condition_wait(void *condition, void *mutex, bool is_c11, clockid_t clock,
+                           const struct timespec *end, int *result)
+{
+    struct esi_defer guard = {.function = defers_skip_rest};
+    const struct esi_process_extra *extra = esi_worker_now()->current->extra;
+    const bool has_defers = extra && extra->defers;
+    if (has_defers)
+        esi_defer_push(&guard);
+    const bool has_waited = condition_emulate(condition, mutex, is_c11, clock, end, result);
+    guard.function = NULL;
+    if (has_defers)
+        esi_defer_run(&guard);
+    return has_waited;
 }
 
 /* ---- semaphores ---- */
