@@ -52,6 +52,19 @@ static const char *directory_find_protected(const struct stat *directory, char b
     return NULL;
 }
 
+/* Returns the directory of the system above `path` that the sandbox may list (sandbox.c), or NULL. Landlock's rules add
+ * up, so the child would learn the names of all files there. */
+static const char *directory_find_listable(const char *path, char buffer[static PATH_MAX])
+{
+    static const char *const all[] = {"/usr", "/lib", "/lib64", "/etc", "/sys"};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        struct stat about;
+        if (stat(all[i], &about) == 0 && directory_contains(&about, path, buffer))
+            return all[i];
+    }
+    return NULL;
+}
+
 static es_err directory_check(const char *path, char out[static PATH_MAX])
 {
     struct stat about;
@@ -67,6 +80,11 @@ static es_err directory_check(const char *path, char out[static PATH_MAX])
         return es_fail(ES_EINVAL,
                        FIELD " \"%.80s\" contains the %s directory: use one that has only the child's files",
                        path, contained);
+    const char *listable = directory_find_listable(path, out);
+    if (listable)
+        return es_fail(ES_EINVAL,
+                       FIELD " \"%.80s\" is below %s, which the child can list: use one below /var", path,
+                       listable);
     if (!realpath(path, out))
         return es_fail(ES_EINVAL, FIELD " \"%.80s\": %s", path, strerrordesc_np(errno));
     return ES_OK;

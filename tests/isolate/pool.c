@@ -202,6 +202,9 @@ REAL_STORY(an_additional_worker_stays, 1, "")
 {
     const es_pid pool = es_start(&growing, es_nil());
     es_pid taken;
+    const int64_t first = ask(pool, who);
+    for (int i = 0; i < 20; i++) /* one caller needs no second worker */
+        EXPECT_INT(ask(pool, who), first);
     EXPECT_INT(es_pool_take(pool, STORY_PATIENCE_MS, &taken), ES_OK);
     const int64_t additional = ask(pool, who);
     es_term state = es_none();
@@ -315,6 +318,7 @@ REAL_STORY(a_directory_that_has_other_files_is_rejected, 1, "")
         {"missing", "create it"},
         {"file", "is not a directory"},
         {"shared", "is writable by everyone"},
+        {"/usr/share", "is below /usr, which the child can list"},
         {".", "contains the working directory"},
         {"up", "contains the working directory"},
         {"users", "contains the home directory"},
