@@ -156,7 +156,8 @@ class Thumbnails(unittest.TestCase):
             uploads.result()
         self.assertCountEqual([Receiver.events.get(timeout=LIMIT_S)['path'] for _ in paths], paths)
         soon(lambda: not self.spool())
-        soon(lambda: len(procfs.children(self.node.pid)) == 4)
+        [starter] = procfs.children(self.node.pid)
+        soon(lambda: len(procfs.children(starter)) == 4)
 
         self.shell('engset stop thumbnails')
         self.serve(decode_ms=100)
