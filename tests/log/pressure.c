@@ -173,34 +173,49 @@ REAL_STORY(a_process_waits_without_a_thread_and_can_be_killed, 1, "")
     EXPECT(pipe_close().dropped == 0);
 }
 
-static void logs_a_thread_local(void)
+static char shared_text[] = "before"; /* as a thread-local buffer, which the next process overwrites */
+
+static void logs_the_shared_text(void)
 {
-    static _Thread_local char text[32];
-    for (int i = 0; i < LINES / 100; i++) {
-        const unsigned long long id = es_self().id;
-        snprintf(text, sizeof text, "%llu", id);
-        es_log(ES_LOG_NOTICE, "%100llu=%s;", id, text);
-    }
+    es_log(ES_LOG_NOTICE, "before=%s;", shared_text);
 }
 
-REAL_STORY(waiting_processes_share_threads_and_log_their_own_arguments, 1, "")
+/* The readers wait by now, but ThreadSanitizer does not see that order. */
+static __attribute__((noinline, no_sanitize("thread"))) void shared_text_overwrite(void)
+{
+    *(volatile char *)shared_text = '!';
+}
+
+REAL_STORY(waiting_processes_share_threads_and_have_read_their_arguments, 1, "")
 {
     es_pid pids[100];
     es_node_info node;
     pipe_open();
-    for (int i = 0; i < 100; i++)
-        pids[i] = es_spawn(logs_a_thread_local);
+    const es_pid flooder = es_spawn(logs_all);
     await_full_ring();
+    for (int i = 0; i < 100; i++)
+        pids[i] = es_spawn(logs_the_shared_text);
+    for (int i = 0; i < 100; i++)
+        EXPECT(waits_without_a_thread(pids[i]));
     es_node_info_get(&node);
     EXPECT(node.dedicated_threads < 20);
+    shared_text_overwrite();
     may_read = true;
     for (int i = 0; i < 100; i++)
         wait_for_end(pids[i]);
+    wait_for_end(flooder);
     pipe_close();
     EXPECT(mixed_count == 0);
 }
 
-REAL_STORY(the_holder_of_a_lock_is_not_switched_out, 1, "")
+static void play_with_locks(void (*body)(void))
+{
+    if (ESI_TSAN)
+        skip_since("ThreadSanitizer defines the functions of pthreads, so no lock is counted");
+    play_real(body);
+}
+
+STORY_WITH(the_holder_of_a_lock_is_not_switched_out, 1, "", play_with_locks)
 {
     es_info info;
     pipe_open();
