@@ -26,7 +26,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
 import runner
 
 FIRST_RELEASE = '49bcc2c'
-SINCE = 'acc8e6b8'
+SINCE = '73de32f5'
 PROGRAMS = ('git', 'clang-tidy', 'pyflakes3', 'mypy', 'eslint')
 NOT_OURS_TO_CHANGE = ('third_party/', 'tests/released/0.')
 REWRITTEN = {'bench/readme-bench'}  # FIRST_RELEASE had it, but git no longer recognizes the rename
@@ -159,7 +159,7 @@ def lint_c(tree, build):
             chosen.add(source)
         else:
             print(f'{file} is not linted: this build does not compile it')
-    only = json.dumps([{'name': file, 'lines': ranges} for file, ranges in lines.items()])
+    only = json.dumps([{'name': file, 'lines': ranges} for file, ranges in lines.items()], separators=',:')
     commands = commands_for_clang(build)
 
     def lint(source):
