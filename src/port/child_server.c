@@ -714,6 +714,7 @@ static BARE void drop_memory(void)
 {
     char text[8192]; /* more than the longest path */
     long length = 0, count;
+    /* NOLINTNEXTLINE(misc-redundant-expression): two of the constants are 0 in this build */
     if (esi_asan_is_linked() || ESI_TSAN || ESI_COVERAGE || esi_valgrind_is_running())
         return; /* these tools need memory that this code does not know of */
     int maps = (int)SYS(openat, AT_FDCWD, "/proc/self/maps", O_RDONLY, 0);

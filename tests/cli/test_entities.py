@@ -199,7 +199,6 @@ class Sqlite(test_new.Installed):
         self.shell(f'engset kill web_shop "{worker}"')
         pay('d'), await_idle('d')
         self.assertEqual(len(receiver.clients), 1)
-        self.assertEqual(len(receiver.clients), 2)
         self.check_report_during_and_after_a_failing_count(node)
         self.assertNotRegex(node.log(), 'crashed|leak')
 

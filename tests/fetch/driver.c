@@ -24,7 +24,7 @@ static const char *text_of(es_term term)
 static void fetch_and_print(es_fetch_request request, es_term header_texts)
 {
     es_fetch_header headers[HEADERS_MAX] = {0};
-    for (int64_t i = 0; i < es_tuple_size(header_texts) / 2; i++)
+    for (size_t i = 0; i < es_tuple_size(header_texts) / 2; i++)
         headers[i] = (es_fetch_header){text_of(es_tuple_get(header_texts, 2 * i)),
                                        text_of(es_tuple_get(header_texts, 2 * i + 1))};
     request.headers = headers;
