@@ -80,7 +80,7 @@ class Setup(InDirectory):
         (self.directory / 'subprojects').mkdir()
         (self.directory / 'subprojects/engset').symlink_to(ROOT)
         (self.directory / 'meson.build').write_text("project('user', 'c')\nsubproject('engset')\n")
-        missing = 'tls', 'http', 'sqlite', 'postgres', 'libdw', 'observe', 'dashboard'
+        missing = 'tls', 'http', 'fetch', 'sqlite', 'postgres', 'libdw', 'observe', 'dashboard'
         self.set_up('--auto-features=enabled', *(f'-Dengset:{name}=disabled' for name in missing), source='.')
 
 
