@@ -39,7 +39,7 @@ MAY = {
     'service_note_use': 'one flag; without the message, an idle client sees it at its next poll',
     'esi_address_wake': 'two flags; a waiter checks again every second', 'esi_dedicated_os_limit': 'one flag',
     'handler_add_mark': 'one word', 'esi_location_find': 'the count of a rate limit', 'location_is_admitted': 'the same',
-    'touch': 'writes 0 where 0 is', 'es_mutex_lock': 'touch()', 'es_mutex_unlock': 'touch()',
+    'touch': 'writes 0 where 0 is', 'es_mutex_lock': 'touch()', 'es_mutex_unlock': 'touch()', 'claim_abandoned': 'touch()',
     'esi_export_add': 'of a constructor; one pointer', 'esi_begins': 'of a constructor; one flag', 'esi_guarded_attach': 'of a constructor, before there is a node', 'esi_shared_new': 'one count', 'esi_shared_unref': 'one count, and what it frees leaks at worst',
     'esi_fail_injection': "only a test's count", 'esi_panic': 'the node ends', 'esi_last_write': 'one count, and the node ends',
 }
