@@ -11,7 +11,7 @@ struct esi_transport {
     /* `is_stop`: the node may end before it replies. */
     json_t *(*ask)(void *state, struct esi_etf_packet request, int64_t timeout_ms, bool is_stop,
                    struct esi_target_error *error);
-    void (*await_end)(void *state);  /* waits for the node's end, as far as this transport sees it */
+    void (*await_end)(void *state);  /* waits for the node's exit, as far as this transport sees it */
     void (*disconnect)(void *state); /* also after connect() has failed, and twice */
     void (*close)(void *state);
 };
