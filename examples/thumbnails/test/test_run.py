@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import queue
+import re
 import shutil
 import struct
 import sys
@@ -124,6 +125,10 @@ class Thumbnails(unittest.TestCase):
             self.shell(command)
             uploads.result()
 
+    def await_crash_in(self, version):
+        """The report of a crash may reach the log after the response."""
+        self.node.soon(lambda: re.search(rf'(?s)version {version} runs.*thumbnails.so@{version} \(\S*faults.cpp:\d+\)', self.node.log()))
+
     def resident_kib(self):
         return int(procfs.status(self.node.pid)['RssAnon'].split()[0])
 
@@ -147,10 +152,10 @@ class Thumbnails(unittest.TestCase):
                 before_kib = self.resident_kib()
                 self.upload_bad(300)
                 self.assertLess(self.resident_kib() - before_kib, 5000)
-                self.assertRegex(self.node.log(), r'thumbnails.so@2 \(\S*faults.cpp:\d+\)')
+                self.await_crash_in(2)
                 self.beside_bad_files(3, 'engset rollback thumbnails')
                 self.upload_bad(1)
-                self.assertIn('thumbnails.so@1', self.node.log().rpartition('thumbnails.so@2')[2])
+                self.await_crash_in(1)
             finally:
                 is_done.set()
             uploads.result()
