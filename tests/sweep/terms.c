@@ -73,8 +73,8 @@ SWEEP(es_build_end, MAY_END)
 {
     es_builder *b = es_builder_new();
     es_build_map(b);
-    for (int i = 0; i < 10; i++) {
-        es_build(b, i / 2); /* each key twice */
+    for (int i = 0; i < 40; i++) { /* too many to sort on the stack */
+        es_build(b, i / 2);        /* each key twice */
         es_build(b, a_tag);
     }
     TRY_VOID(es_build_end(b));
