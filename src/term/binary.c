@@ -98,7 +98,7 @@ static double segment_decode_float(const esi_segment *segment, uint64_t bits)
 }
 
 /* Of a segment with a value: the integer, the bits of the float, or the number of the bytes. */
-static struct esi_integer segment_number(const esi_segment *segment)
+static inline struct esi_integer segment_number(const esi_segment *segment)
 {
     struct esi_integer number = {0, false};
     if (segment_has_bytes(segment))
@@ -129,6 +129,14 @@ static bool segment_fits(const esi_segment *segment)
         return esi_integer_fits(segment_number(segment), segment_number_type(segment));
     return segment_type(segment) == ESI_SEGMENT_REST || esi_is_wildcard(segment->count) ||
            esi_integer_equal(segment_number(segment), segment_count(segment));
+}
+
+/* Converts a number of 1 to 8 whole bytes from this machine's byte order to the segment's, or back. */
+static uint64_t segment_order_bytes(const esi_segment *segment, uint64_t number)
+{
+    if (segment->kind & ESI_SEGMENT_LITTLE)
+        return number;
+    return __builtin_bswap64(number) >> (64 - segment->bits);
 }
 
 static unsigned varint_bits(uint64_t number)
@@ -311,7 +319,13 @@ static void writer_put_number(struct writer *writer, const esi_segment *segment)
         writer_put_bits(writer, number, 8);
         return;
     }
-    for (unsigned done = 0, bits = (unsigned)segment->bits; done < bits; done += 8) {
+    const unsigned bits = (unsigned)segment->bits;
+    if (bits > 0 && bits % 8 == 0 && writer->pending_bits == 0) { /* whole bytes need only one step */
+        const uint64_t bytes = segment_order_bytes(segment, number);
+        writer_put_bytes(writer, (const uint8_t *)&bytes, bits / 8);
+        return;
+    }
+    for (unsigned done = 0; done < bits; done += 8) {
         unsigned step = (unsigned)binary_min(8, bits - done);
         writer_put_bits(writer, number >> (segment->kind & ESI_SEGMENT_LITTLE ? done : bits - done - step),
                         step);
@@ -429,6 +443,26 @@ static es_err reader_take_varint(struct reader *reader, bool may_be_padded, uint
     return ES_ETRUNCATED;
 }
 
+/* Takes the bits of a number of fixed size, which the input must have. */
+static uint64_t reader_take_fixed(struct reader *reader, const esi_segment *segment)
+{
+    const unsigned bits = (unsigned)segment->bits;
+    uint64_t raw = 0;
+    if (bits % 8 == 0 && reader->bit_offset % 8 == 0) {
+        const uint8_t *bytes = reader->input.data + reader->bit_offset / 8;
+        for (unsigned i = 0; i < bits / 8; i++)
+            raw |= (uint64_t)bytes[i] << 8 * i;
+        reader->bit_offset += bits;
+        return segment_order_bytes(segment, raw);
+    }
+    for (unsigned done = 0; done < bits; done += 8) {
+        unsigned step = (unsigned)binary_min(8, bits - done);
+        raw |= reader_take_bits(reader, step)
+               << (segment->kind & ESI_SEGMENT_LITTLE ? done : bits - done - step);
+    }
+    return raw;
+}
+
 static es_err reader_take_number(struct reader *reader, const esi_segment *segment, struct esi_integer *out)
 {
     *out = (struct esi_integer){0, false};
@@ -439,12 +473,7 @@ static es_err reader_take_number(struct reader *reader, const esi_segment *segme
         return ES_OK;
     if (!reader_has(reader, bits))
         return ES_ETRUNCATED;
-    for (unsigned done = 0; done < bits; done += 8) {
-        unsigned step = (unsigned)binary_min(8, bits - done);
-        out->low |= reader_take_bits(reader, step)
-                    << (segment->kind & ESI_SEGMENT_LITTLE ? done : bits - done - step);
-    }
-    *out = esi_integer_of_bits(out->low, segment_number_type(segment));
+    *out = esi_integer_of_bits(reader_take_fixed(reader, segment), segment_number_type(segment));
     return ES_OK;
 }
 
