@@ -54,6 +54,29 @@ static void test_bad_forms_are_refused(void **state)
                "a\x80");
 }
 
+/* The check takes 8 bytes at a time, and skips them if they are ASCII. */
+static void test_a_sequence_is_checked_at_each_position_among_ascii(void **state)
+{
+    static const struct {
+        const char *bytes;
+        bool is_valid;
+    } rows[] = {
+        {"\xd1\x8f", true}, {"\xf4\x8f\xbf\xbf", true},  {"\x80", false},         {"\xff", false},
+        {"\xd1", false},    {"\xd1ssssssss\x8f", false}, {"\xf0\x9f\x98", false},
+    };
+    (void)state;
+    for (size_t row = 0; row < sizeof rows / sizeof *rows; row++) {
+        const size_t size = strlen(rows[row].bytes);
+        for (size_t before = 0; before <= 16; before++) {
+            char text[48];
+            memset(text, 's', sizeof text);
+            memcpy(text + before, rows[row].bytes, size);
+            for (size_t after = 0; after <= 16; after++)
+                assert_int_equal(esi_utf8_is_valid(text, before + size + after), rows[row].is_valid);
+        }
+    }
+}
+
 static void test_characters_are_counted(void **state)
 {
     (void)state;
@@ -72,6 +95,7 @@ int main(void)
         cmocka_unit_test(test_every_character_survives_writing_and_reading),
         cmocka_unit_test(test_of_all_rows_of_three_bytes_only_the_written_ones_are_read),
         cmocka_unit_test(test_bad_forms_are_refused),
+        cmocka_unit_test(test_a_sequence_is_checked_at_each_position_among_ascii),
         cmocka_unit_test(test_characters_are_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

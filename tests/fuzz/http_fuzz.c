@@ -186,7 +186,6 @@ static void try_text(es_bin input)
     char *text = text_new(input), body[ESI_HTTP_ERROR_BODY_BYTES];
     es_bin value;
     int64_t time_s;
-    require(esi_http_is_utf8(input) == esi_utf8_is_valid(text, input.size));
     if (strlen(text) < ESI_HTTP_ERROR_BYTES) {
         esi_http_error_body(text, true, body);
         require(esi_utf8_is_valid(body, strlen(body)));
