@@ -13,16 +13,30 @@ static inline size_t esi_base64_size(size_t size)
     return (size + 2) / 3 * 4;
 }
 
+static inline void esi_base64_encode_group(const uint8_t bytes[3], char out[4])
+{
+    const uint32_t bits = (uint32_t)bytes[0] << 16 | (uint32_t)bytes[1] << 8 | bytes[2];
+    out[0] = ESI_BASE64_DIGITS[bits >> 18];
+    out[1] = ESI_BASE64_DIGITS[bits >> 12 & 63];
+    out[2] = ESI_BASE64_DIGITS[bits >> 6 & 63];
+    out[3] = ESI_BASE64_DIGITS[bits & 63];
+}
+
 /* Writes esi_base64_size(size) characters, without a zero byte. */
 static inline void esi_base64_encode(const uint8_t *bytes, size_t size, char *out)
 {
-    for (size_t at = 0; at < size; at += 3) {
-        uint32_t bits = 0;
-        for (size_t i = 0; i < 3; i++)
-            bits = bits << 8 | (at + i < size ? bytes[at + i] : 0);
-        for (size_t i = 0; i < 4; i++)
-            *out++ = at + i <= size ? ESI_BASE64_DIGITS[bits >> (18 - 6 * i) & 63] : '=';
+    for (; size >= 3; size -= 3) {
+        esi_base64_encode_group(bytes, out);
+        bytes += 3;
+        out += 4;
     }
+    if (size == 0)
+        return;
+    const uint8_t last[3] = {bytes[0], size == 2 ? bytes[1] : 0, 0};
+    esi_base64_encode_group(last, out);
+    out[3] = '=';
+    if (size == 1)
+        out[2] = '=';
 }
 
 #endif

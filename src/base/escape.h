@@ -16,13 +16,26 @@ struct esi_escape {
     uint8_t input_size; /* at least 1 */
 };
 
-/* Counts the first bytes that are ASCII and stand for themselves. */
+/* Counts the bytes of the first characters that stand for themselves. */
 static inline size_t esi_escape_count_plain(const char *bytes, size_t size)
 {
+    static const bool is_plain_ascii[UINT8_MAX + 1] = {
+        [' ' ... '"' - 1] = true, ['"' + 1 ... '\\' - 1] = true, ['\\' + 1 ... '~'] = true};
     size_t count = 0;
-    while (count < size && bytes[count] >= ' ' && bytes[count] <= '~' && bytes[count] != '"' &&
-           bytes[count] != '\\')
-        count++;
+    while (count < size) {
+        const uint8_t first = (uint8_t)bytes[count];
+        if (is_plain_ascii[first]) {
+            count++;
+            continue;
+        }
+        if (first < 0x80)
+            break;
+        uint32_t character;
+        const unsigned character_size = esi_utf8_decode(bytes + count, size - count, &character);
+        if (character_size == 0 || esi_character_is_unsafe(character))
+            break;
+        count += character_size;
+    }
     return count;
 }
 

@@ -57,9 +57,9 @@ void esi_text_char(struct esi_text *text, char c)
 }
 
 /* Digits of `value` with leading zeros up to `width`, at most 64 characters in all, after a sign if there is
- * one. */
-static void append_number(struct esi_text *text, uint64_t value, unsigned base, unsigned width,
-                          const char *sign)
+ * one. It is inline because a constant base needs no division. */
+static inline __attribute__((always_inline)) void
+append_number(struct esi_text *text, uint64_t value, unsigned base, unsigned width, const char *sign)
 {
     char digits[65];
     unsigned at = sizeof digits;
@@ -99,13 +99,18 @@ void esi_text_hex(struct esi_text *text, uint64_t value)
 
 static void append_escaped(struct esi_text *text, const char *bytes, size_t length, bool is_quoted)
 {
-    bool fits = true;
-    while (length > 0 && fits) {
+    while (length > 0 && !text->cut) {
+        const size_t plain = esi_escape_count_plain(bytes, length);
+        esi_text_strn(text, bytes, plain);
+        if (plain == length)
+            return;
+        bytes += plain;
+        length -= plain;
         const struct esi_escape escape = esi_escape_first(bytes, length);
         if (!is_quoted && (*bytes == '"' || *bytes == '\\'))
-            fits = append_whole(text, bytes, 1);
+            append_whole(text, bytes, 1);
         else
-            fits = append_whole(text, escape.bytes, escape.size);
+            append_whole(text, escape.bytes, escape.size);
         bytes += escape.input_size;
         length -= escape.input_size;
     }
