@@ -327,6 +327,23 @@ TEST(test_the_pairs_behind_one_without_room_are_left_out_too)
     assert_string_equal(pairs_of(fields, 3), ",\"a\":\"1\"}");
 }
 
+TEST(test_a_message_that_fills_the_line_leaves_no_room_for_a_pair)
+{
+    const struct esi_log_field field = {"key", "value", 5};
+    char message[200];
+    memset(message, 'm', sizeof message);
+    struct esi_log_event event = event_with(&field, 1);
+    event.message = message;
+    for (event.message_length = 0; event.message_length <= sizeof message; event.message_length++) {
+        char line[sizeof message];
+        struct esi_text text;
+        esi_text_init(&text, line, sizeof line);
+        esi_log_json(&text, &event);
+        assert_int_equal(strlen(line), text.length);
+        assert_string_equal(line + text.length - 2, "\"}");
+    }
+}
+
 TEST(test_metadata_fills_the_fields_that_are_left)
 {
     struct esi_log_field fields[ESI_LOG_FIELDS + 1];
