@@ -63,6 +63,21 @@ static bool is_moved(const struct esi_log_handler *o)
     return here.st_ino != there.st_ino || here.st_dev != there.st_dev;
 }
 
+/* Returns whether to check the path before the next event, and notes that check. Its two system calls cost
+ * more than the write. So one check serves the events that were logged before it: they belong in the file that
+ * it finds. A long queue gets further checks, since a tool may soon compress the file that it has renamed. */
+static bool target_begin_check(struct esi_log_handler *o)
+{
+    enum { EVENTS_PER_CHECK_MAX = 32 };
+    /* relaxed: only the reader writes `done`, and an older value of `pushed` only causes an earlier check. */
+    const uint64_t done = atomic_load_explicit(&o->done, memory_order_relaxed);
+    if (done < o->path_checked_until)
+        return false;
+    const uint64_t pushed = atomic_load_explicit(&o->pushed, memory_order_relaxed);
+    o->path_checked_until = pushed < done + EVENTS_PER_CHECK_MAX ? pushed : done + EVENTS_PER_CHECK_MAX;
+    return true;
+}
+
 /* Reports the failure to the other handlers, once. */
 static void tell_stuck(struct esi_log_handler *o, int error)
 {
@@ -83,7 +98,8 @@ void esi_handler_follow(struct esi_log_handler *o)
 {
     /* acquire: pairs with the release in esi_handler_take_fresh(). */
     int fresh = atomic_exchange_explicit(&o->fresh, -1, memory_order_acquire);
-    if (fresh < 0 && o->target.kind == ESI_HANDLER_FILE && is_moved(o)) {
+    const bool checks_path = fresh < 0 && o->target.kind == ESI_HANDLER_FILE && target_begin_check(o);
+    if (checks_path && is_moved(o)) {
         fresh = esi_log_open(o->target.path);
         if (fresh < 0)
             tell_stuck(o, errno);

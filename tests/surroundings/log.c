@@ -116,6 +116,26 @@ STORY(after_a_rotation_lines_go_to_a_new_file, "")
     unlink(at("app.log.1"));
 }
 
+/* The handler does not check its path for each line of a burst. */
+REAL_STORY(a_rotation_within_a_burst_sends_each_later_line_to_the_new_file, 1, "")
+{
+    for (int burst = 1; burst <= 40; burst++) {
+        char content[4096] = "";
+        open_log(at("app.log"));
+        for (int i = 0; i < burst; i++)
+            es_log(ES_LOG_NOTICE, "before");
+        EXPECT(rename(at("app.log"), at("app.log.1")) == 0);
+        es_log(ES_LOG_NOTICE, "after");
+        close_log();
+        const int fd = open(at("app.log"), O_RDONLY | O_CLOEXEC);
+        EXPECT(read(fd, content, sizeof content - 1) > 0);
+        EXPECT(strstr(content, "after\n") != NULL);
+        close(fd);
+        unlink(at("app.log"));
+        unlink(at("app.log.1"));
+    }
+}
+
 REAL_STORY(a_relative_path_stays_where_it_was, 1, "")
 {
     char before[PATH_MAX];
