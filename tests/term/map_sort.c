@@ -8,7 +8,7 @@
 #include "term/map_sort.h"
 
 enum { PAIRS_MAX = 70 };
-enum kind { INTEGERS, BINARIES, ATOMS, ATOMS_AND_BINARIES, ANY_TERMS, KIND_COUNT };
+enum kind { INTEGERS, BINARIES, ATOMS, ATOMS_AND_BINARIES, BINARIES_AND_TUPLES, ANY_TERMS, KIND_COUNT };
 
 /* The texts often begin alike, for more than 8 bytes too, and differ in a last 0 or a high byte. */
 static void random_put_text(struct random_text *r, bool is_atom, const char *prefix)
@@ -27,6 +27,8 @@ static const char *random_key(struct random_text *r, enum kind kind, const char 
     if (kind == INTEGERS) {
         const int64_t base = bases[random_next(r) % 3];
         random_put(r, "%lld", (long long)base + (long long)(random_next(r) % 10));
+    } else if (kind == BINARIES_AND_TUPLES && random_next(r) % 8 == 0) {
+        random_put(r, "{%d}", (int)(random_next(r) % 10));
     } else if (kind == ANY_TERMS) {
         random_term(r, 1);
     } else {
