@@ -1,5 +1,5 @@
-"""test_bench.py - scripts/bench.sh and bench/readme-bench, in a copy whose programs print fixed numbers; the committed results; and
-the checks of scripts/moved-lines."""
+"""test_bench.py - scripts/bench.sh and bench/readme-bench, in a copy whose programs print fixed numbers; the committed results; the
+tables of scripts/bench-matrix; and the checks of scripts/moved-lines."""
 import contextlib
 import io
 import json
@@ -73,6 +73,48 @@ CANNED_LOAD = """
 
 def busy_cores():
     return 1.0 if pathlib.Path('build/loaded').exists() else 0.0
+"""
+# Runs scripts/bench-matrix with one suite, whose rows have these costs for a size n.
+CANNED_MATRIX = """
+import os, runpy, sys, types
+main = runpy.run_path('bench/matrix/bench-matrix')['main']
+from matrix import runs, suites, toolchain
+from harness import machine
+ROWS = {
+    'twice': (suites.each, lambda n: 200, lambda n: 100),
+    'five_times': (suites.one, lambda n: 5 * n, lambda n: n),
+    'quadratic': (suites.each, lambda n: n, lambda n: 100),
+    'both_quadratic': (suites.each, lambda n: n, lambda n: n),
+    'just_flat': (suites.each, lambda n: {10: 100, 1000: 220}[n], lambda n: 200),
+    'just_steep': (suites.each, lambda n: {10: 100, 1000: 230}[n], None),
+    'body_10': (lambda *row: suites.one(*row, size=10), lambda n: 100, lambda n: 9000),
+    'body_100': (lambda *row: suites.one(*row, size=100), lambda n: 1600, lambda n: 9000),
+}
+def measure(run):
+    factor = 3 if run.side == 'guarded' else 1
+    return {row: factor * ROWS[row][2 if run.side == 'peer' else 1](run.size) for row in run.rows if row != os.environ.get('LOST')}
+rows = {name: kind('an operation', peer is not None) for name, (kind, _, peer) in ROWS.items()}
+suites.SUITES.clear()
+for name, sizes, is_fixed in ('sized', (10, 1000), False), ('fixed', (1,), True):
+    suites.SUITES[name] = suites.Suite('items', sizes, (), 'Python', {row: rows[row] for row in rows if bool(rows[row].size) == is_fixed}, measure)
+tools = types.SimpleNamespace(has_package=lambda package: package != os.environ.get('MISSING'), title=lambda: 'Engset 1', compiler=['cc'],
+                              pkg_config=lambda *_: '2', compile_contract=lambda: None)
+main.__globals__.update(Toolchain=lambda *_: tools, output_of=lambda *_: '7')
+runs.prepare_home = toolchain.go_version = tuple
+machine.busy_cores = lambda: float(os.environ.get('BUSY', 0))
+sys.argv += ['--no-rebuild']
+main()
+"""
+MATRIX_SUMMARY = """
+- 1 of 12 rows take more than 5 times their peer's time.
+    - `sized` `quadratic`, size 1,000: 10.00
+- 3 of 12 rows take more than 2 times their peer's time, including the 1 above.
+    - `sized` `five_times`, size 10: 5.00
+    - `sized` `five_times`, size 1,000: 5.00
+- 3 rows cost more than 15 times as much for ten times the size, while their peer's do not.
+    - `sized` `quadratic`, from size 10 to 1,000: 100.0 times; the peer's 10.0
+    - `sized` `just_steep`, from size 10 to 1,000: 15.2 times; no peer
+    - `fixed` `body_100`, from size 10 to 100: 16.0 times; the peer's 1.0
 """
 GENERATED = ('README.md', 'bench/README.md', 'bench/chart.svg')
 UNITS = {'': 1, 'ns': 1, 'µs': 1e3, 'ms': 1e6, 's': 1e9, 'bytes': 1, 'KB': 1e3, 'MB': 1e6, 'GB': 1e9, '%': 1, '/s': 1}
@@ -330,6 +372,42 @@ def test_an_interrupted_run_continues_only_on_the_same_commit(root, temp):
     for expected in parts[-1:], parts:  # a finished run leaves nothing to continue
         output_in(temp, temp / 'bench/readme-bench')
         assert calls(temp) == expected
+
+
+def run_matrix(root, temp, *arguments, **variables):
+    return run_in(temp, sys.executable, '-Bc', CANNED_MATRIX, *arguments, PYTHONPATH=str(root / 'tests/support'), **variables)
+
+
+def test_the_matrix_names_the_slow_rows_and_those_that_grow_too_fast(root, temp):
+    copy_with(root, temp, {})
+    status, said = run_matrix(root, temp)
+    assert status == 0 and said.endswith(MATRIX_SUMMARY), said
+    assert cells_after(said, '`twice`') == ['10', '200 ns', '600 ns', '100 ns', '2.00'], said
+    status, said = run_matrix(root, temp, 'sized:70:quadratic', '--side=plain')
+    assert status == 0 and cells_after(said, '`quadratic`') == ['70', '70.0 ns', '-', '-', '-'] and 'twice' not in said, said
+    for choice, error in ('other', 'no suite'), ('sized::other', 'no row'), ('sized:0', 'positive'), ('fixed:5', 'fixed sizes'):
+        status, said = run_matrix(root, temp, choice)
+        assert status == 2 and error in said, said
+
+
+def test_the_matrix_publishes_only_a_whole_run_and_keeps_the_rest_of_its_page(root, temp):
+    head = copy_with_canned_scripts(root, temp)
+    output_in(temp, 'git', 'add', 'bench/matrix.md')
+    page = temp / 'bench/matrix.md'
+    before = page.read_text()
+    for variable, value, error in (('BUSY', '1', 'is loaded'), ('MISSING', 'engset-guarded', 'need all suites'), ('LOST', 'twice', 'no row twice'),
+                                   ('ES_BENCH_REPEAT', '1', 'fixed number')):
+        status, said = run_matrix(root, temp, '--publish', **{variable: value})
+        assert status != 0 and error in said and page.read_text() == before, said
+    for _ in range(2):
+        status, said = run_matrix(root, temp, '--publish')
+        assert status == 0, said
+    opening, results, end = re.split('<!-- /?bench matrix -->', page.read_text())
+    assert before.startswith(opening) and before.endswith(end)
+    assert re.findall(r'commit (\w+)', results) == [head] and '- Machine: ' in results and results.endswith(MATRIX_SUMMARY), results
+    (temp / 'scripts/bench-kv').write_text('changed')
+    status, said = run_matrix(root, temp, '--publish')
+    assert status == 1 and 'has changes' in said, said
 
 
 def test_a_known_miss_of_moved_lines_fails_only_if_it_gets_worse(root, _):

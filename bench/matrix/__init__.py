@@ -1,0 +1,1 @@
+"""matrix - the parts of scripts/bench-matrix."""
