@@ -1,5 +1,6 @@
 """suites.py - lists the suites of the matrix: their programs, peers, sizes and rows."""
 import functools
+import sys
 from typing import Callable, NamedTuple
 
 from matrix import runs
@@ -22,6 +23,7 @@ class Suite(NamedTuple):
     measure: Callable[[runs.Run], runs.Figures] = runs.measure_program
     needs: tuple[str, ...] = ()  # for each side: 'Go' or 'PostgreSQL'
     quick_size: int = 3
+    runs_max: int = sys.maxsize  # for a suite whose runs take seconds, and vary little
 
 
 def each(operation: str, has_peer: bool = True) -> Row:
@@ -130,7 +132,7 @@ SUITES = {
         'sup_add_named': each('add a child with an id'),
         'sup_stop_named': each('stop the supervisor, for each such child'),
     }),
-    'contracts': Suite('conversations or slots', (10, 10_000), (Program('contracts', options=('question.c',)),), 'Go', {
+    'contracts': Suite('conversations or slots', (100, 10_000), (Program('contracts', options=('question.c',)),), 'Go', {
         'contract_open': each('a conversation with one round trip, and its process'),
         'contract_call': each('a round trip in one of the conversations'),
         'channel': each('a value through a buffered channel'),
@@ -144,7 +146,7 @@ SUITES = {
         'pg_exit': each('a member exits'),
         **GLOBAL_ROWS,
     }, runs.measure_one_node),
-    'global': Suite('names, on two nodes', (100, 3000), CLUSTER, 'Erlang', GLOBAL_ROWS, runs.measure_two_nodes),
+    'global': Suite('names, on two nodes', (100, 1000), CLUSTER, 'Erlang', GLOBAL_ROWS, runs.measure_two_nodes),
     'cluster': Suite('bytes', (100, MB), CLUSTER, 'Erlang', CALL_ROWS, runs.measure_two_nodes, quick_size=100),
     'cluster_tls': Suite('bytes', (100, MB), CLUSTER, 'Erlang', CALL_ROWS, functools.partial(runs.measure_two_nodes, is_encrypted=True),
                          quick_size=100),
@@ -211,7 +213,7 @@ SUITES = {
     'sqlite': Suite('rows', (100, 20_000), program('sql', 'engset-sql'), SQLITE, SQL_ROWS, runs.measure_sqlite),
     'postgres': Suite('rows', (100, 5000), program('sql', 'engset-sql'), LIBPQ, SQL_ROWS, runs.measure_postgres, ('PostgreSQL',)),
     'entities': Suite('entities on SQLite', (200, 5000), program('entities'), '', entity_rows(has_peer=False), runs.measure_sqlite),
-    'entities_postgres': Suite('entities', (200, 5000), program('entities'), LIBPQ, entity_rows(has_peer=True), runs.measure_postgres,
+    'entities_postgres': Suite('entities', (200, 2000), program('entities'), LIBPQ, entity_rows(has_peer=True), runs.measure_postgres,
                                ('PostgreSQL',)),
     'worlds': Suite('servers', (1, 1000), program('worlds'), '', {
         'world': one('a simulated world, with ten calls to each server', has_peer=False),
@@ -219,9 +221,9 @@ SUITES = {
     'commands': Suite('processes', (10_000, MB), CROWD, '', {
         'idle': one('a second without a command', has_peer=False),
         **{name: one(f'`engset {name}`', has_peer=False) for name in ('status', 'ps', 'top', 'doctor', 'inspect', 'tree', 'metrics', 'upgrade')},
-    }, runs.measure_commands),
+    }, runs.measure_commands, runs_max=1),
     'compile': Suite('clauses', (8, 32), (), 'Erlang', {
         'one_function': one('compile a callback with that many clauses, at `-O2 -g`'),
         'many_functions': one('the same with a function for each clause'),
-    }, runs.measure_compiler, quick_size=1),
+    }, runs.measure_compiler, quick_size=1, runs_max=1),
 }

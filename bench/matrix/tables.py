@@ -54,7 +54,7 @@ def slow_rows(lines: list[Line]) -> Iterator[str]:
     for factor in SLOW_FACTORS:
         slow = [line for line in compared if float(line.ratio()) > factor]
         also = f', including the {listed} above' if listed else ''
-        yield f"- {len(slow)} of {len(compared)} rows take more than {factor} times their peer's time{also}."
+        yield f"- Rows that take more than {factor} times their peer's time: {len(slow)} of {len(compared)}{also}."
         yield from (f'    - `{line.suite}` `{line.row}`, size {line.size:,}: {line.ratio()}' for line in slow[listed:])
         listed = len(slow)
 
@@ -68,7 +68,7 @@ def steep_rows(lines: list[Line]) -> Iterator[str]:
         if ours > GROWTH_MAX >= theirs:
             peer = f"the peer's {theirs:.1f}" if theirs else 'no peer'
             steep.append(f'    - `{large.suite}` `{large.row}`, from size {small.size:,} to {large.size:,}: {ours:.1f} times; {peer}')
-    yield f"- {len(steep)} rows cost more than {GROWTH_MAX} times as much for ten times the size, while their peer's do not."
+    yield f"- Rows whose cost grows more than {GROWTH_MAX} times for ten times the size, while their peer's does not: {len(steep)}."
     yield from steep
 
 

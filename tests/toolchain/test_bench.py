@@ -106,12 +106,12 @@ sys.argv += ['--no-rebuild']
 main()
 """
 MATRIX_SUMMARY = """
-- 1 of 12 rows take more than 5 times their peer's time.
+- Rows that take more than 5 times their peer's time: 1 of 12.
     - `sized` `quadratic`, size 1,000: 10.00
-- 3 of 12 rows take more than 2 times their peer's time, including the 1 above.
+- Rows that take more than 2 times their peer's time: 3 of 12, including the 1 above.
     - `sized` `five_times`, size 10: 5.00
     - `sized` `five_times`, size 1,000: 5.00
-- 3 rows cost more than 15 times as much for ten times the size, while their peer's do not.
+- Rows whose cost grows more than 15 times for ten times the size, while their peer's does not: 3.
     - `sized` `quadratic`, from size 10 to 1,000: 100.0 times; the peer's 10.0
     - `sized` `just_steep`, from size 10 to 1,000: 15.2 times; no peer
     - `fixed` `body_100`, from size 10 to 100: 16.0 times; the peer's 1.0
