@@ -68,7 +68,6 @@ static void file_get(es_http *request)
 static void rows_get(es_http *request)
 {
     enum { ROWS = 1000 };
-    es_http_configure(request, .buffers_writes = true);
     es_err error = es_http_try_begin(request, 200, "text/csv");
     for (int i = 0; error == ES_OK && i < ROWS; i++)
         error = es_http_try_write(request, "1234567,a row of an export,19.99,EUR,ok\n");
