@@ -126,6 +126,7 @@ REAL_STORY(a_rotation_within_a_burst_sends_each_later_line_to_the_new_file, 1, "
             es_log(ES_LOG_NOTICE, "before");
         EXPECT(rename(at("app.log"), at("app.log.1")) == 0);
         es_log(ES_LOG_NOTICE, "after");
+        EXPECT(es_log_flush(STORY_PATIENCE_MS) == ES_OK);
         close_log();
         const int fd = open(at("app.log"), O_RDONLY | O_CLOEXEC);
         EXPECT(read(fd, content, sizeof content - 1) > 0);
