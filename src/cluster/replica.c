@@ -19,7 +19,8 @@
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "table/shard.h"
-#include "term/scan.h"
+#include "term/tag.h"
+#include "term/term_map.h"
 
 enum { SHARDS = 16, CONS_WORDS = 2, WORDS_PER_REDUCTION = 16 };
 
@@ -30,8 +31,7 @@ struct member {
 };
 
 struct row {
-    struct esi_map_node node; /* {digest, number}: keys with equal digests are numbered from 1 */
-    es_term key;
+    struct esi_term_entry entry;
     struct esi_map members; /* by node, then by id; never empty */
     size_t list_words;      /* of the list of all members */
 };
@@ -62,14 +62,6 @@ static struct esi_replica *replica_find(es_term name)
 
 /* ---- rows ---- */
 
-/* The secret is a constant, so that a simulated run repeats. The tree is balanced whatever the digests are. */
-static es_err key_digest(es_term key, uint64_t *out)
-{
-    static const uint64_t secret[2];
-    size_t words;
-    return esi_scan_digest(key, secret, &words, out);
-}
-
 static struct member *member_of(struct esi_map_node *node)
 {
     return node ? ESI_CONTAINER_OF(node, struct member, node) : NULL;
@@ -88,26 +80,16 @@ static size_t member_words(es_pid pid)
 /* Writes NULL if there is no such row. ES_ENOMEM: a deep key could not be compared. */
 static es_err row_find(const struct shard *shard, es_term key, uint64_t digest, struct row **out)
 {
-    struct esi_map_node *node = esi_map_next_after(&shard->rows, (struct esi_key){digest, 0});
-    *out = NULL;
-    for (; node && node->key.a == digest; node = esi_map_next_after(&shard->rows, node->key)) {
-        struct row *row = ESI_CONTAINER_OF(node, struct row, node);
-        bool has_failed = false;
-        const int order = esi_compare_try(row->key, key, true, &has_failed);
-        if (has_failed)
-            return ES_ENOMEM;
-        if (order == 0) {
-            *out = row;
-            break;
-        }
-    }
-    return ES_OK;
+    struct esi_term_entry *entry;
+    const es_err error = esi_term_map_search(&shard->rows, key, digest, &entry);
+    *out = entry ? ESI_CONTAINER_OF(entry, struct row, entry) : NULL;
+    return error;
 }
 
 static struct row *row_new(es_term key)
 {
     struct row *row = esi_alloc_zeroed(1, sizeof *row);
-    if (row && esi_keep_outside(key, &row->key) != ES_OK) {
+    if (row && esi_keep_outside(key, &row->entry.key) != ES_OK) {
         esi_free(row);
         return NULL;
     }
@@ -120,7 +102,7 @@ static void row_free(struct row *row)
         esi_map_remove(&row->members, node);
         esi_free(member_of(node));
     }
-    esi_drop_outside(row->key);
+    esi_drop_outside(row->entry.key);
     esi_free(row);
 }
 
@@ -155,7 +137,7 @@ static void replica_clear(struct esi_replica *replica)
         esi_shard_unlock(&shard->lock);
         for (struct esi_map_node *node; (node = esi_map_first(&rows));) {
             esi_map_remove(&rows, node);
-            row_free(ESI_CONTAINER_OF(node, struct row, node));
+            row_free(ESI_CONTAINER_OF(node, struct row, entry.node));
         }
     }
 }
@@ -207,11 +189,9 @@ static es_err shard_add(struct shard *shard, struct row *row, es_term key, uint6
         return ES_ENOMEM;
     }
     esi_shard_lock(&shard->lock, 0);
-    if (is_new_row) {
-        struct esi_key at = {digest, 1};
-        while (!esi_map_insert(&shard->rows, &row->node, at))
-            at.b++;
-    }
+    if (is_new_row)
+        esi_term_map_insert(&shard->rows, &row->entry, row->entry.key, digest,
+                            esi_term_map_front_rank(&shard->rows, digest));
     if (member->count == 0) {
         member->pid = pid;
         esi_map_insert(&row->members, &member->node, member_key(pid));
@@ -233,7 +213,7 @@ static void shard_remove(struct shard *shard, struct row *row, es_pid pid)
     if (member->count == 0)
         esi_map_remove(&row->members, &member->node);
     if (row->list_words == 0)
-        esi_map_remove(&shard->rows, &row->node);
+        esi_term_map_remove(&shard->rows, &row->entry);
     esi_shard_unlock(&shard->lock);
     if (member->count == 0)
         esi_free(member);
@@ -245,7 +225,7 @@ static void replica_change(struct esi_replica *replica, es_term key, es_pid pid,
 {
     uint64_t digest = 0;
     struct row *row = NULL;
-    es_err error = key_digest(key, &digest);
+    es_err error = esi_term_map_digest(key, &digest);
     struct shard *shard = &replica->shards[digest % SHARDS];
     esi_enter();
     if (error == ES_OK)
@@ -275,24 +255,38 @@ struct reader {
     bool is_local, wants_list;
     es_pid first;
     es_term list;
-    uint64_t *words, *free; /* the memory of `list`, and its unused part */
+    struct esi_message *block; /* the memory of `list`, or NULL */
+    uint64_t *free, *end;      /* its unused words */
+    uint64_t *tail;            /* the [] at the end of `list` */
 };
 
-/* Visits the members from the last to the first, since a list grows at its head. The depth is logarithmic. */
+static inline void reader_append(struct reader *r, es_pid pid)
+{
+    uint64_t *cell = r->free;
+    r->free = cell + CONS_WORDS;
+    *r->tail = esi_word_of_cons(cell);
+    r->tail = &cell[1];
+    cell[0] = pid.node ? esi_put_pid(&r->free, pid).w : esi_from_local_pid(pid.id).w;
+    cell[1] = ESI_NIL_WORD;
+}
+
+/* Visits the members in their order. The depth is logarithmic. */
 static void reader_visit(struct reader *r, struct esi_map_node *node)
 {
-    for (; node; node = node->left) {
+    for (; node; node = node->right) {
         const struct member *member = member_of(node);
+        if (node->left)
+            reader_visit(r, node->left);
         const es_pid pid = member->pid;
         if (pid.node && r->is_local)
-            continue;
-        reader_visit(r, node->right);
+            return;
         if (!pid.node && esi_process_has_exited(pid.id))
             continue;
-        r->first = pid;
-        for (size_t i = 0; r->wants_list && i < member->count; i++) {
-            const es_term head = esi_put_pid(&r->free, pid);
-            r->list = esi_put_cons(&r->free, head, r->list);
+        if (r->wants_list) {
+            for (size_t i = member->count; i > 0; i--)
+                reader_append(r, pid);
+        } else if (es_pid_is_none(r->first)) {
+            r->first = pid;
         }
     }
 }
@@ -307,12 +301,29 @@ static es_err reader_take(struct reader *r, const struct shard *shard, es_term k
     if (!row)
         return error;
     if (r->wants_list) {
-        r->words = r->free = esi_alloc(row->list_words * sizeof *r->words);
-        if (!r->words)
+        r->block = esi_message_new_for_terms(row->list_words * sizeof(uint64_t));
+        if (!r->block)
             return ES_ENOMEM;
+        r->free = r->block->words;
+        r->end = r->free + row->list_words;
+        r->tail = &r->list.w;
     }
     reader_visit(r, row->members.root);
     return ES_OK;
+}
+
+/* Gives the list to the caller. A process gets the block itself, unless omitted members leave words unused. */
+static es_err reader_keep(struct reader *r, struct esi_process *self)
+{
+    if (self && r->free == r->end) {
+        r->block->term = r->list;
+        r->block->tag = esi_term_tag(r->list);
+        esi_memory_hang(self, r->block);
+        return ES_OK;
+    }
+    const es_err error = esi_keep_begin(self, r->list, &r->list);
+    esi_message_free(r->block);
+    return error;
 }
 
 /* In the runtime, or after esi_outside_enter() with `self` NULL. */
@@ -327,10 +338,9 @@ static es_err reader_run(struct reader *r, struct esi_process *self, es_term nam
     esi_shard_read_lock(&shard->lock, index);
     es_err error = reader_take(r, shard, key, digest);
     esi_shard_read_unlock(index);
-    if (error == ES_OK)
-        error = esi_keep_begin(self, r->list, &r->list);
-    const size_t words = r->words ? (size_t)(r->free - r->words) : 0;
-    esi_free(r->words);
+    const size_t words = r->block ? (size_t)(r->free - r->block->words) : 0;
+    if (r->block)
+        error = reader_keep(r, self);
     if (error == ES_OK)
         esi_keep_finish(self, r->list);
     if (self)
@@ -341,7 +351,7 @@ static es_err reader_run(struct reader *r, struct esi_process *self, es_term nam
 static es_err replica_read(struct reader *r, es_term name, es_term key, const char *function)
 {
     uint64_t digest = 0;
-    es_err error = key_digest(key, &digest); /* outside the runtime: see term/scan.h */
+    es_err error = esi_term_map_digest(key, &digest); /* outside the runtime: see term/scan.h */
     struct esi_process *self = esi_enter();
     if (self && error == ES_EINVAL)
         esi_badarg(self, function);

@@ -31,10 +31,10 @@ SHORT_STORY(a_group_exists_as_long_as_it_has_members)
     EXPECT(esi_groups_remove(&groups, TERM(red), remote));
     EXPECT(is_like(esi_groups_list(&groups), ES_LIST(ES_TUPLE(red, ES_LIST(remote)))));
     EXPECT(esi_groups_remove(&groups, TERM(red), remote));
-    EXPECT(!esi_term_map_first(&groups.by_name));
+    EXPECT(!groups.by_name.root);
     esi_groups_add(&groups, TERM(green), remote);
     esi_groups_clear(&groups);
-    EXPECT(!esi_term_map_first(&groups.by_name));
+    EXPECT(!groups.by_name.root);
 }
 
 /* ---- replicas ---- */
@@ -93,14 +93,31 @@ SHORT_STORY(long_keys_that_differ_at_their_end_are_two_keys)
 {
     char text[600] = "";
     struct esi_map map = {0};
-    struct esi_entry entries[2];
+    struct esi_term_entry entries[2];
     for (int i = 0; i < 2; i++) {
         text[sizeof text - 1] = (char)i;
         EXPECT(!esi_term_map_find(&map, TERM(es_bytes(text, sizeof text))));
-        esi_term_map_add(&map, &entries[i], TERM(es_bytes(text, sizeof text)));
+        esi_term_map_add(&map, &entries[i], es_keep(es_bytes(text, sizeof text)));
     }
     esi_term_map_remove(&map, &entries[0]);
     EXPECT(esi_term_map_find(&map, TERM(es_bytes(text, sizeof text))) == &entries[1]);
+}
+
+SHORT_STORY(keys_with_one_digest_stay_apart_and_equal_keys_are_found_by_rank)
+{
+    enum { DIGEST = 7, COUNT = 4 };
+    const es_term keys[COUNT] = {es_keep(1.0), es_keep(1.0), es_keep(1), es_keep(red)};
+    struct esi_map map = {0};
+    struct esi_term_entry entries[COUNT], *found;
+    for (int i = 0; i < COUNT; i++)
+        esi_term_map_insert(&map, &entries[i], keys[i], DIGEST, esi_term_map_front_rank(&map, DIGEST));
+    for (int i = COUNT - 1; i >= 0; i--) {
+        EXPECT(esi_term_map_search(&map, keys[i], DIGEST, &found) == ES_OK);
+        EXPECT(found == &entries[i]);
+        EXPECT(esi_term_map_search(&map, TERM(green), DIGEST, &found) == ES_OK);
+        EXPECT(!found);
+        esi_term_map_remove(&map, &entries[i]);
+    }
 }
 
 /* ---- locks and names ---- */
@@ -172,7 +189,7 @@ SHORT_STORY(a_process_with_two_names_loses_both_when_it_ends)
     es_send_exit(pid, es_am_kill);
     esi_names_down(&names, next_down());
     esi_names_down(&names, next_down());
-    EXPECT(!esi_term_map_first(&names.by_name) && !esi_names_has(&names, pid));
+    EXPECT(!names.by_name.root && !esi_names_has(&names, pid));
 }
 
 /* ---- monitors of another node ---- */

@@ -16,7 +16,7 @@ struct holder {
 };
 
 struct lock {
-    struct esi_entry resource;
+    struct esi_term_entry resource;
     es_term requester;
     struct holder *holders;
 };
@@ -53,7 +53,7 @@ bool esi_locks_set(struct esi_locks *locks, es_term id, es_pid pid)
     if (!lock) {
         lock = es_alloc(sizeof *lock);
         lock->requester = es_keep(es_tuple_get(id, 1));
-        esi_term_map_add(&locks->by_resource, &lock->resource, es_tuple_get(id, 0));
+        esi_term_map_add(&locks->by_resource, &lock->resource, es_keep(es_tuple_get(id, 0)));
     }
     if (*holder_slot(lock, pid))
         return true;
@@ -87,6 +87,7 @@ static void holder_remove(struct esi_locks *locks, struct holder **at)
     if (lock->holders)
         return;
     esi_term_map_remove(&locks->by_resource, &lock->resource);
+    es_drop(lock->resource.key);
     es_drop(lock->requester);
     es_free(lock);
 }

@@ -6,7 +6,7 @@
 #ifndef CLUSTER_GLOBAL_LOCKS_H
 #define CLUSTER_GLOBAL_LOCKS_H
 
-#include "cluster/term_map.h"
+#include "term/term_map.h"
 
 struct esi_locks {
     struct esi_map by_resource, by_monitor;

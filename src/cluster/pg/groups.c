@@ -8,7 +8,8 @@
 #include "base/list.h"
 
 struct group {
-    struct esi_entry entry;
+    struct esi_term_entry entry;
+    struct esi_map_node age_node;
     struct esi_map members;
 };
 _Static_assert(offsetof(struct group, entry) == 0, "an entry is cast to its group");
@@ -22,6 +23,11 @@ struct member {
 static struct esi_key key_of(es_pid pid)
 {
     return (struct esi_key){(uint64_t)pid.node << 32 | pid.creation, pid.id};
+}
+
+static struct group *group_of(struct esi_map_node *age_node)
+{
+    return age_node ? ESI_CONTAINER_OF(age_node, struct group, age_node) : NULL;
 }
 
 static struct member *member_of(struct esi_map_node *node)
@@ -40,7 +46,8 @@ void esi_groups_add(struct esi_groups *groups, es_term name, es_pid pid)
     struct group *group = (struct group *)(void *)esi_term_map_find(&groups->by_name, name);
     if (!group) {
         group = es_alloc(sizeof *group);
-        esi_term_map_add(&groups->by_name, &group->entry, name);
+        esi_term_map_add(&groups->by_name, &group->entry, es_keep(name));
+        esi_map_insert(&groups->by_age, &group->age_node, (struct esi_key){++groups->serial, 0});
     }
     struct member *member = member_of(esi_map_find(&group->members, key_of(pid)));
     if (!member) {
@@ -62,6 +69,8 @@ static void group_free_if_empty(struct esi_groups *groups, struct group *group)
     if (esi_map_first(&group->members))
         return;
     esi_term_map_remove(&groups->by_name, &group->entry);
+    esi_map_remove(&groups->by_age, &group->age_node);
+    es_drop(group->entry.key);
     es_free(group);
 }
 
@@ -81,8 +90,7 @@ bool esi_groups_remove(struct esi_groups *groups, es_term name, es_pid pid)
 
 void esi_groups_clear(struct esi_groups *groups)
 {
-    for (struct esi_entry *entry; (entry = esi_term_map_first(&groups->by_name));) {
-        struct group *group = (struct group *)(void *)entry;
+    for (struct group *group; (group = group_of(esi_map_first(&groups->by_age)));) {
         for (struct member *m; (m = member_of(esi_map_first(&group->members)));)
             member_free(group, m);
         group_free_if_empty(groups, group);
@@ -103,11 +111,11 @@ es_term esi_groups_list(const struct esi_groups *groups)
 {
     es_builder *b = es_builder_new();
     es_build_list(b);
-    for (const struct esi_entry *e = esi_term_map_first(&groups->by_name); e;
-         e = esi_term_map_next(&groups->by_name, e)) {
+    for (const struct group *group = group_of(esi_map_first(&groups->by_age)); group;
+         group = group_of(esi_map_next_after(&groups->by_age, group->age_node.key))) {
         es_build_tuple(b);
-        es_build(b, e->key);
-        build_members((const struct group *)(const void *)e, b);
+        es_build(b, group->entry.key);
+        build_members(group, b);
         es_build_end(b);
     }
     es_build_end(b);

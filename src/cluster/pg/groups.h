@@ -2,10 +2,12 @@
 #ifndef CLUSTER_PG_GROUPS_H
 #define CLUSTER_PG_GROUPS_H
 
-#include "cluster/term_map.h"
+#include "term/term_map.h"
 
 struct esi_groups {
     struct esi_map by_name; /* a group exists as long as it has members */
+    struct esi_map by_age;  /* the same groups, oldest first */
+    uint64_t serial;        /* of the newest */
 };
 
 /* Adds a membership: a process may have several in one group. */

@@ -174,7 +174,7 @@ static void join_here(struct scope *s, es_term from, es_term group, es_pid pid)
 
 static void local_free(struct scope *s, struct local *local)
 {
-    esi_assert(!esi_term_map_first(&local->groups.by_name));
+    esi_assert(!local->groups.by_name.root);
     es_demonitor(local->monitor, ES_DEMONITOR_FLUSH);
     esi_map_remove(&s->locals, &local->node);
     es_free(local);
@@ -189,7 +189,7 @@ static void leave_here(struct scope *s, es_term from, es_term group, es_pid pid)
     }
     esi_groups_remove(&s->groups, group, pid);
     esi_replica_remove(s->replica, group, pid);
-    if (!esi_term_map_first(&local->groups.by_name))
+    if (!local->groups.by_name.root)
         local_free(s, local);
     scope_send(s->keeper, ES_TUPLE(leave, group, pid));
     broadcast_leave(s, pid, es_lend(ES_LIST(group)));

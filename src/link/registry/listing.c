@@ -215,7 +215,7 @@ es_err esi_registry_members(es_atom registry, es_term key, es_term *out)
     if (error == ES_OK) {
         struct listing_source source = {.step = listing_step_members, .group = {lookup.hash, 0}};
         if (lookup.key) {
-            source.group = lookup.key->by_hash.key;
+            source.group = lookup.key->by_hash.node.key;
             source.last = lookup.key->last_serial;
         }
         esi_registries_unlock(lookup.hash);

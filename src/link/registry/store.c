@@ -8,7 +8,6 @@
 #include "link/step.h"
 #include "proc/process/charge.h"
 #include "proc/schedule/schedule.h"
-#include "term/compare.h"
 #include "term/scan.h"
 
 enum { REDUCTIONS_A_CALL = 4 };
@@ -47,31 +46,24 @@ struct esi_map_node *esi_registries_next(const struct esi_map *map, uint64_t a, 
 es_err esi_registries_lock_key(es_term term, struct esi_registry_lookup *out)
 {
     size_t words;
-    uint64_t cursor = 0;
-    bool has_failed = false;
     *out = (struct esi_registry_lookup){.term = term};
     es_err error = esi_scan_digest(term, store_secret, &words, &out->hash);
     if (error != ES_OK)
         return error;
     esi_registries_lock(out->hash);
-    const struct esi_map *keys = &esi_registry_partition(out->hash)->by_hash;
-    struct esi_map_node *node;
-    while (!out->key && (node = esi_registries_next(keys, out->hash, &cursor))) {
-        struct esi_registry_key *key = ESI_CONTAINER_OF(node, struct esi_registry_key, by_hash);
-        if (esi_compare_try(term, key->copy->term, true, &has_failed) == 0)
-            out->key = key;
-    }
-    if (!has_failed)
-        return ES_OK;
-    esi_registries_unlock(out->hash);
-    return ES_ENOMEM;
+    struct esi_term_entry *entry;
+    error = esi_term_map_search(&esi_registry_partition(out->hash)->by_hash, term, out->hash, &entry);
+    if (error != ES_OK)
+        esi_registries_unlock(out->hash);
+    out->key = entry ? ESI_CONTAINER_OF(entry, struct esi_registry_key, by_hash) : NULL;
+    return error;
 }
 
 struct esi_registry_key *esi_registries_lock_id(struct esi_key id)
 {
     esi_registries_lock(id.a);
     struct esi_map_node *node = esi_map_find(&esi_registry_partition(id.a)->by_hash, id);
-    return node ? ESI_CONTAINER_OF(node, struct esi_registry_key, by_hash) : NULL;
+    return node ? ESI_CONTAINER_OF(node, struct esi_registry_key, by_hash.node) : NULL;
 }
 
 es_err esi_registry_return(struct esi_process *self, const char *function, es_err error)
@@ -145,7 +137,7 @@ static struct esi_registry_key *key_new(const struct esi_registry_lookup *lookup
     registry_note_partition(key->registry, esi_partition_of(lookup->hash));
     struct esi_registry_partition *partition = esi_registry_partition(lookup->hash);
     const uint64_t serial = atomic_fetch_add(&esi_registries.serial, 1) + 1;
-    store_insert(&partition->by_hash, &key->by_hash, lookup->hash, serial);
+    esi_term_map_insert(&partition->by_hash, &key->by_hash, key->copy->term, lookup->hash, serial);
     store_insert(&partition->by_registry, &key->by_registry, atom, serial);
     return key;
 
@@ -185,7 +177,7 @@ static void key_free_if_unused(struct esi_registry_key *key)
         return;
     esi_assert(key->entry_count == 0);
     struct esi_registry_partition *partition = esi_registry_partition(esi_registry_key_hash(key));
-    esi_map_remove(&partition->by_hash, &key->by_hash);
+    esi_term_map_remove(&partition->by_hash, &key->by_hash);
     esi_map_remove(&partition->by_registry, &key->by_registry);
     esi_message_free(key->copy);
     esi_free(key);
@@ -217,7 +209,8 @@ struct esi_registry_entry *esi_registry_entry_find(const struct esi_registry_key
     if (esi_registry_entry_process(root) == id)
         return root;
     struct esi_registry_index *index = esi_registry_index_lock(id);
-    struct esi_map_node *node = esi_map_find(&index->by_process, (struct esi_key){id, key->by_hash.key.b});
+    struct esi_map_node *node =
+        esi_map_find(&index->by_process, (struct esi_key){id, key->by_hash.node.key.b});
     esi_registry_index_unlock(index);
     return node ? ESI_CONTAINER_OF(node, struct esi_registry_entry, by_process) : NULL;
 }
@@ -236,7 +229,7 @@ static void entry_assign(struct esi_registry_entry *entry, struct esi_process *p
     atomic_fetch_or_explicit(&p->flags, ESI_FLAG_KNOWN, memory_order_relaxed);
     esi_memory_charge(p->id, ESI_CHARGE_REGISTRY, entry_bytes(entry));
     struct esi_registry_index *index = esi_registry_index_lock(p->id);
-    store_insert(&index->by_process, &entry->by_process, p->id, entry->key->by_hash.key.b);
+    store_insert(&index->by_process, &entry->by_process, p->id, entry->key->by_hash.node.key.b);
     if (entry->state == ESI_REGISTRY_STARTING)
         store_insert(&index->starts, &entry->in_starts, p->id, 0);
     esi_registry_index_unlock(index);

@@ -20,6 +20,7 @@
 #include <pthread.h>
 #include "link/partition.h"
 #include "proc/process/process.h"
+#include "term/term_map.h"
 
 /* The term of a group, which differs from that of any name. */
 #define ESI_REGISTRY_GROUP(registry, key) es_lend(ES_TUPLE(es_am_members, registry, key))
@@ -48,7 +49,7 @@ struct esi_registry_index {
 };
 
 struct esi_registry_key {
-    struct esi_map_node by_hash;     /* under {hash, serial}: its id, by which it is found after a pause */
+    struct esi_term_entry by_hash;   /* under {hash, serial}: its id, by which it is found after a pause */
     struct esi_map_node by_registry; /* under {the registry's atom, serial} */
     struct esi_registry *registry;
     struct esi_message *copy; /* of ES_VIA() or ESI_REGISTRY_GROUP() */
@@ -145,7 +146,7 @@ static inline bool esi_registries_may_know(struct esi_process *self)
 /* `key` is not NULL. It needs no lock while the caller has an entry or a waiter there. */
 static inline uint64_t esi_registry_key_hash(const struct esi_registry_key *key)
 {
-    return key->by_hash.key.a;
+    return key->by_hash.node.key.a;
 }
 
 static inline uint64_t esi_registry_entry_process(const struct esi_registry_entry *entry)
