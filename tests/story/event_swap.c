@@ -57,6 +57,49 @@ STORY(a_handler_may_put_another_in_its_place, "GEV-11")
     EXPECT(has(m, ES_LIST(audit_name(), audit_name())));
 }
 
+typedef struct {
+    int64_t number;
+} numbered;
+extern es_event_handler numbered_handler;
+
+static es_answer numbered_init(numbered *self, es_term args)
+{
+    EXPECT(es_match(args, &self->number) || es_match(args, ES_TUPLE(&self->number, ES_ANY)));
+    return es_ok();
+}
+
+/* The handler with the number of the event is replaced by one with ten times that number. */
+static es_answer numbered_event(numbered *self, es_term event)
+{
+    if (!es_match(event, self->number))
+        return es_ok();
+    return es_swap_handler(none, ES_HANDLER(numbered_handler), 10 * self->number);
+}
+
+static es_term numbered_terminate(numbered *self, es_term why)
+{
+    (void)why;
+    return es_keep(self->number);
+}
+ES_EVENT_HANDLER(numbered_handler, numbered, .init = numbered_init, .event = numbered_event,
+                 .terminate = numbered_terminate);
+
+STORY(of_handlers_with_one_name_a_request_finds_the_first_in_the_list, "GEV-11")
+{
+    const es_pid m = es_event_start(ES_WITH(.link = true));
+    for (int i = 1; i <= 4; i++)
+        EXPECT(es_event_add(m, ES_HANDLER(numbered_handler), i, NULL) == ES_OK);
+    const int swaps[] = {2, 1, 4, 20}, order[] = {40, 3, 200, 10};
+    for (int i = 0; i < 4; i++)
+        EXPECT(es_event_sync_notify(m, swaps[i]) == ES_OK);
+    for (int i = 0; i < 4; i++) {
+        es_term number = es_none();
+        EXPECT(es_event_delete(m, ES_HANDLER(numbered_handler), none, &number) == ES_OK);
+        EXPECT(es_match(number, order[i]));
+    }
+    EXPECT(has(m, ES_NIL));
+}
+
 STORY(a_handler_that_is_swapped_in_from_outside_comes_first, "GEV-11")
 {
     es_pid m = manager_of_two();
