@@ -34,6 +34,22 @@ void esi_entry_free(struct esi_entry *entry)
         esi_block_free_here(block, entry->block_bytes);
 }
 
+es_err esi_entry_copy_value(const struct esi_entry *entry, struct esi_message **out)
+{
+    enum { SHORT_WORDS = 16 };
+    const size_t words = esi_entry_value_words(entry);
+    if (words <= SHORT_WORDS || entry->offheap) /* the chain may include binaries of the key */
+        return esi_message_copy_here(entry->value, out);
+    struct esi_message *copy = esi_message_new_for_terms(words * sizeof(uint64_t));
+    if (!copy)
+        return ES_ENOMEM;
+    const struct esi_term_block from = {entry->value, esi_box(entry->value.w & ~(uint64_t)7), words, NULL};
+    copy->term = esi_term_clone(&from, copy->words, &copy->offheap);
+    copy->tag = esi_term_tag(copy->term);
+    *out = copy;
+    return ES_OK;
+}
+
 int esi_entry_compare(es_term a, es_term b, bool is_exact, bool *has_failed)
 {
     const uint64_t *x = esi_box(a.w), *y = esi_box(b.w);
@@ -48,4 +64,24 @@ int esi_entry_compare(es_term a, es_term b, bool is_exact, bool *has_failed)
             return esi_small(x[i]) < esi_small(y[i]) ? -1 : 1;
     }
     return esi_compare_try(a, b, is_exact, has_failed);
+}
+
+const uint64_t *esi_entry_map_find(const uint64_t *map, es_term key, bool *has_failed)
+{
+    struct esi_search search = {0};
+    const uint64_t *keys = map + 1;
+    for (uint64_t low = 0, high = esi_header_count(map[0]); low < high;) {
+        const uint64_t middle = low + (high - low) / 2;
+        if (keys[middle] == key.w)
+            return &keys[middle];
+        const int order = esi_search_compare(&search, key, (es_term){keys[middle]}, true);
+        *has_failed |= search.has_failed;
+        if (order == 0)
+            return &keys[middle];
+        if (order < 0)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return NULL;
 }

@@ -28,6 +28,17 @@ static inline int64_t esi_entry_bytes(const struct esi_entry *entry)
                      (entry->offheap ? esi_offheap_bytes(entry->offheap, NULL) : 0));
 }
 
+/* Returns the number of words of the value, which is a box or a list. They are the last of the entry. */
+ESI_INLINE size_t esi_entry_value_words(const struct esi_entry *entry)
+{
+    const char *end = (const char *)entry - entry->prefix_bytes + entry->block_bytes;
+    return (size_t)((const uint64_t *)end - esi_box(entry->value.w & ~(uint64_t)7));
+}
+
+/* As esi_message_copy() for such a value, and faster for a long one. */
+struct esi_message;
+ES_CHECKED es_err esi_entry_copy_value(const struct esi_entry *entry, struct esi_message **out);
+
 /* Inline functions pass no pointer into it to other functions, so that it stays in registers. */
 struct esi_search {
     es_term key;
@@ -54,5 +65,8 @@ ESI_INLINE int esi_search_compare(struct esi_search *search, es_term a, es_term 
     search->has_failed |= has_failed;
     return order;
 }
+
+/* Returns the address of `key` in the box of a map, or NULL. Unlike es_map_get(), it never ends the caller. */
+const uint64_t *esi_entry_map_find(const uint64_t *map, es_term key, bool *has_failed);
 
 #endif

@@ -175,30 +175,14 @@ ESI_INLINE bool filter_match(struct esi_filter *filter, uint64_t term, uint64_t 
     return pattern == ESI_ANY_WORD || filter_match_nested(filter, term, pattern, depth);
 }
 
-/* As es_map_get(), which may end its caller. 0: the map lacks the key. */
-static uint64_t filter_map_get(struct esi_filter *filter, const uint64_t *map, uint64_t key)
-{
-    const uint64_t count = esi_header_count(map[0]);
-    for (uint64_t low = 0, high = count; low < high;) {
-        const uint64_t middle = low + (high - low) / 2;
-        const int order = filter_compare(filter, key, map[1 + middle], true);
-        if (order == 0)
-            return map[1 + count + middle];
-        if (order < 0)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return 0;
-}
-
 static bool filter_match_map(struct esi_filter *filter, uint64_t term, const uint64_t *map, unsigned depth)
 {
     const uint64_t count = esi_header_count(map[0]);
     bool matches = es_is_map((es_term){term});
     for (uint64_t i = 1; matches && i <= count; i++) {
-        const uint64_t value = filter_map_get(filter, esi_box(term), map[i]);
-        matches = value && filter_match(filter, value, map[count + i], depth);
+        const uint64_t *stored = esi_box(term);
+        const uint64_t *key = esi_entry_map_find(stored, (es_term){map[i]}, &filter->has_failed);
+        matches = key && filter_match(filter, key[esi_header_count(stored[0])], map[count + i], depth);
     }
     return matches;
 }

@@ -58,6 +58,13 @@ ESI_INLINE void esi_loans_free_expired(struct esi_loans *loans)
         esi_loans_free_expired_slow(loans);
 }
 
+/* Returns the buffer that the former call has not lent. */
+ESI_INLINE uint64_t *esi_loans_next_buffer(struct esi_loans *loans)
+{
+    loans->newest_buffer = !loans->newest_buffer;
+    return loans->buffers[loans->newest_buffer];
+}
+
 /* Takes over `copy`, and frees what the same call has lent before. Ends a process that is above its limit then.
  * In the runtime, with no lock held. */
 void esi_loans_lend(struct esi_process *self, struct esi_loans *loans, struct esi_message *copy);

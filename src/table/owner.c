@@ -335,6 +335,8 @@ void esi_table_clear(es_table table)
         struct esi_shard *shard = &found->shards[i];
         garbage->shards[i].contents = shard->contents;
         memset(&shard->contents, 0, sizeof shard->contents);
+        if (found->kind == ES_TABLE_ORDERED_SET) /* no finger stays valid: tree.h */
+            shard->contents.tree.sequence = garbage->shards[i].contents.tree.sequence + 1;
         esi_catalog_count(found, shard);
     }
     shards_unlock(found);

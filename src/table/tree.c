@@ -149,10 +149,12 @@ struct esi_entry *esi_tree_put(struct esi_tree *tree, struct esi_search *search,
     const struct path path = path_to_key(tree, search);
     if (search->has_failed)
         return entry;
-    if (path.entry)
+    if (path.entry) {
         esi_avl_replace(&tree->by_key, entry_node(path.entry), entry_node(entry));
-    else
+        tree->sequence++;
+    } else {
         esi_avl_insert(&tree->by_key, path.parent, path.side, entry_node(entry));
+    }
     return path.entry;
 }
 
@@ -161,6 +163,8 @@ void esi_tree_remove(struct esi_tree *tree, struct esi_entry *entry)
     esi_avl_remove(&tree->by_key, entry_node(entry));
     if (entry_is_of_bag(entry))
         esi_avl_remove(&tree->by_value, &entry_prefix(entry)->by_value);
+    else
+        tree->sequence++;
 }
 
 struct esi_entry *esi_tree_next(struct esi_entry *entry, bool is_forward)

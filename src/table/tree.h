@@ -11,8 +11,21 @@
 /* All zero: empty. */
 struct esi_tree {
     struct esi_avl_node *by_key, *by_value;
-    uint64_t sequence; /* of the newest entry of a bag */
+    /* In a bag, that of the newest entry. In an ordered set, it grows whenever entries leave or are replaced. */
+    uint64_t sequence;
 };
+
+/* An entry of an ordered set, remembered beyond the release of the lock. */
+struct esi_finger {
+    struct esi_entry *entry; /* or NULL */
+    uint64_t removals;       /* the tree's `sequence` at that time */
+};
+
+/* False: the entry may have been freed. */
+static inline bool esi_finger_is_valid(struct esi_finger finger, const struct esi_tree *tree)
+{
+    return finger.entry && finger.removals == tree->sequence;
+}
 
 /* What stands in front of an entry of a bag. An entry of an ordered set has only `by_key`. */
 struct esi_bag_prefix {

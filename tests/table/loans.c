@@ -1,7 +1,9 @@
 /* loans.c - how long the copy that a lookup lends lives, and for whom it counts. */
+#include <engset/binary.h>
 #include "support.h"
 #include "proc/process/charge.h"
 #include "table/loan.h"
+#include "table/projection.h"
 
 static int64_t lent_bytes(void)
 {
@@ -51,6 +53,115 @@ TABLE_STORY(values_of_each_size_around_the_short_buffer_are_lent_whole, play_in_
         put(table, value, ES_TUPLE(value, 0));
         EXPECT(es_table_lookup(table, 1, &lent));
         EXPECT(es_table_lookup(table, lent, ES_TUPLE(lent, 0)));
+    }
+}
+
+/* Each way to read the key 1 decides as es_match() on the whole value, and copies little of it. */
+static void expect_small_copies(es_table table, es_term value, es_literal pattern, es_term *variable)
+{
+    enum { LOOKUP, NEXT, EACH, VALUES, WAYS };
+    *variable = es_nil();
+    const bool matches = es_match(value, pattern);
+    const es_term expected = *variable;
+    for (int way = 0; way < WAYS; way++) {
+        const int64_t before = own_bytes();
+        int found = 0;
+        *variable = es_nil();
+#define CHECK_COPY()                                               \
+    do {                                                           \
+        found++;                                                   \
+        EXPECT_EQUAL(*variable, expected);                         \
+        EXPECT_COMPARE(own_bytes() - before, <, LARGE_BYTES / 10); \
+    } while (0)
+        if (way == LOOKUP && es_table_lookup(table, 1, pattern))
+            CHECK_COPY();
+        if (way == NEXT && es_table_next(table, ES_ANY, 1, pattern))
+            CHECK_COPY();
+        if (way == EACH)
+            es_table_each(table, ES_ANY, pattern)
+                CHECK_COPY();
+        if (way == VALUES)
+            es_table_values(table, 1, pattern)
+                CHECK_COPY();
+        EXPECT_INT(found, matches);
+        EXPECT_COMPARE(lent_bytes(), <, LARGE_BYTES / 10);
+    }
+}
+
+TABLE_STORY(what_a_pattern_ignores_is_not_copied, play_in_two_worlds)
+{
+    static const char text[1000] = "text";
+    const es_term large = large_list();
+    const es_term map = es_keep(
+        ES_MAP(1, large, 1.0, "float", go, ES_TUPLE(2.5, large), "text", es_bytes(text, sizeof text)));
+    const es_term value = es_keep(ES_TUPLE(ES_TUPLE("name", large), map, large));
+    es_term x;
+    const es_literal patterns[] = {
+        ES_TUPLE(ES_ANY, ES_ANY, ES_ANY),
+        ES_TUPLE(ES_TUPLE(&x, ES_ANY), ES_ANY, ES_ANY),
+        ES_TUPLE(ES_TUPLE(ES_BINARY("na", ES_REST(ES_ANY)), ES_ANY), ES_MAP(1.0, &x), ES_ANY),
+        ES_TUPLE(ES_ANY, ES_MAP("text", &x, go, ES_TUPLE(2.5, ES_ANY), 1, ES_ANY), ES_ANY),
+        ES_TUPLE(ES_ANY, ES_ANY, ES_CONS(0, ES_CONS(&x, ES_ANY))),
+        /* These do not match. */
+        ES_TUPLE(&x, ES_ANY),
+        ES_CONS(&x, ES_ANY),
+        ES_MAP(1, &x),
+        ES_TUPLE(ES_TUPLE("other", ES_ANY), ES_ANY, ES_ANY),
+        ES_TUPLE(ES_MAP(1, &x), ES_ANY, ES_ANY),
+        ES_TUPLE(ES_ANY, ES_MAP(2, ES_ANY), ES_ANY),
+        ES_TUPLE(ES_ANY, ES_MAP(go, ES_TUPLE(2, ES_ANY)), ES_ANY),
+        ES_TUPLE(ES_ANY, ES_ANY, ES_CONS(1, ES_ANY)),
+    };
+    for (es_table_kind kind = ES_TABLE_SET; kind <= ES_TABLE_BAG; kind++) {
+        const es_table table = new_table(.kind = kind);
+        put(table, 1, value);
+        for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+            expect_small_copies(table, value, patterns[i], &x);
+        EXPECT(es_table_lookup(table, 1, ES_TUPLE(ES_ANY, ES_ANY, &x)));
+        EXPECT_EQUAL(x, large);
+        EXPECT(es_table_take(table, 1, ES_TUPLE(ES_TUPLE(&x, ES_ANY), ES_ANY, ES_ANY)));
+        EXPECT_EQUAL(x, "name");
+        EXPECT_INT(es_table_size(table), 0);
+    }
+}
+
+TABLE_STORY(a_pattern_that_exceeds_a_projection_still_binds, play_in_two_worlds)
+{
+    enum { COUNT = ESI_PROJECTION_WORDS };
+    const es_table table = new_table(.kind = ES_TABLE_SET);
+    uint64_t cells[2 * COUNT], *at = cells;
+    int last = 0;
+    es_term pattern = es_lend(ES_CONS(&last, ES_ANY));
+    put(table, 1, large_list());
+    for (int i = 1; i <= COUNT; i++) {
+        pattern = esi_put_cons(&at, es_lend(ES_ANY), pattern);
+        EXPECT(es_table_lookup(table, 1, pattern));
+        EXPECT_INT(last, i);
+    }
+}
+
+TABLE_STORY(a_long_value_outlives_its_entry, play_in_two_worlds)
+{
+    static const char text[1000] = "text";
+    const es_term large = large_list();
+    const es_term keys[] = {es_keep(ES_TUPLE("key")), es_keep(es_bytes(text, sizeof text))};
+    const es_term values[] = {large, es_keep(ES_TUPLE(2.5, large, "short")),
+                              es_keep(ES_TUPLE(large, keys[1]))};
+    for (es_table_kind kind = ES_TABLE_SET; kind <= ES_TABLE_BAG; kind++) {
+        const es_table table = new_table(.kind = kind);
+        for (int i = 0; i < 6; i++) {
+            const es_term key = keys[i % 2], value = values[i / 2];
+            es_term lent = es_none();
+            put(table, key, value);
+            const es_term kept = es_table_get(table, key);
+            EXPECT(es_table_lookup(table, key, &lent));
+            es_table_clear(table);
+            put(table, key, ES_CONS(go, value)); /* it may get the memory */
+            EXPECT(es_equal(kept, value));
+            EXPECT(es_equal(lent, value));
+            es_drop(kept);
+            es_table_clear(table);
+        }
     }
 }
 

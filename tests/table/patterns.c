@@ -245,6 +245,32 @@ TABLE_STORY(a_loop_follows_a_pattern_that_its_body_changes, play_in_two_worlds)
     EXPECT_INT(user, 8);
 }
 
+/* The memory of a removed entry goes to the next new one, which lies at the end. */
+TABLE_STORY(a_loop_goes_on_after_its_entry_is_removed_replaced_or_cleared, play_in_two_worlds)
+{
+    enum { REMOVE, REPLACE, CLEAR, INSERT, CHANGES, COUNT = 20, LATER = 1000 };
+    for (int change = 0; change < CHANGES; change++) {
+        const es_table table = new_table(.kind = ES_TABLE_ORDERED_SET);
+        int key = 0, visited = 0;
+        for (int i = 0; i < COUNT; i += change == INSERT ? COUNT : 1)
+            put(table, i, 0);
+        es_table_range(table, ES_ANY, COUNT, &key, ES_ANY) {
+            EXPECT_INT(key, visited++);
+            if (change == REMOVE)
+                es_table_delete(table, key);
+            if (change == REPLACE)
+                put(table, key, 1);
+            if (change == CLEAR)
+                es_table_clear(table);
+            for (int i = 0; i < COUNT; i++)
+                put(table, LATER + COUNT * key + i, 0);
+            if (change == CLEAR || change == INSERT)
+                put(table, key + 1, 0);
+        }
+        EXPECT_INT(visited, COUNT);
+    }
+}
+
 TABLE_STORY(next_skips_the_other_values_of_a_key_of_a_bag, play_in_two_worlds)
 {
     const es_table table = new_table(.kind = ES_TABLE_BAG);
