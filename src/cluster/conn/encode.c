@@ -360,14 +360,15 @@ static struct esi_long *long_add(struct esi_outgoing *out, es_term control, es_t
 {
     esi_assert(out->has_fragments);
     struct esi_long *l = es_alloc(sizeof *l);
-    uint64_t size = 0;
+    uint64_t size = (uint64_t)weight;
+    const bool is_measured = weight > ESI_FRAGMENT_BYTES && !out->alias;
     l->control = es_keep(control);
     l->payload = es_keep(payload);
     l->sender = sender_of(out, control);
     l->weight = weight;
     l->sequence = ++out->sequences;
     l->deferred_end = &l->deferred;
-    if (esi_encode_measure(l->payload, out->alias, &size) != ES_OK)
+    if (!is_measured && esi_encode_measure(l->payload, out->alias, &size) != ES_OK)
         es_exit(es_am_system_limit);
     l->left = (size + ESI_FRAGMENT_BYTES - 1) / ESI_FRAGMENT_BYTES;
     esi_encode_start(&l->encoder, l->payload);

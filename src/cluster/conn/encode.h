@@ -54,8 +54,8 @@ struct esi_outgoing {
 void esi_outgoing_init(struct esi_outgoing *out, uint64_t flags, const struct esi_alias *alias);
 
 /* Adds a signal. `payload` may be es_none(). esi_outgoing_written() returns `weight` when the signal has been
- * written. If `control` is an atom, `payload` is a binary with frames that esi_outgoing_add_behind() has
- * made. */
+ * written. A weight above the size of a fragment must be what esi_encode_measure() returns for `payload`. If
+ * `control` is an atom, `payload` is a binary with frames that esi_outgoing_add_behind() has made. */
 void esi_outgoing_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight);
 
 /* Adds a frame that begins with `head` and goes on with `payload`. `head` is a frame without a payload, and

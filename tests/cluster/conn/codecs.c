@@ -234,6 +234,11 @@ SHORT_STORY(a_message_has_as_many_fragments_as_its_bytes_need)
     EXPECT(are_frames(&out, "b2b1", 3));
     add_bytes(&out, 1, 2 * ESI_FRAGMENT_BYTES - BINARY_HEAD + 1, 4);
     EXPECT(are_frames(&out, "c3c2c1", 4));
+    for (int more = 0; more <= 1; more++) { /* the sender has measured it */
+        const int64_t size = 2 * ESI_FRAGMENT_BYTES + more;
+        add_bytes(&out, 1, (size_t)size - BINARY_HEAD, size);
+        EXPECT(are_frames(&out, more ? "e3e2e1" : "d2d1", size));
+    }
 }
 
 SHORT_STORY(a_node_without_fragments_gets_a_long_message_in_one_frame)
