@@ -165,6 +165,26 @@ TABLE_STORY(a_long_value_outlives_its_entry, play_in_two_worlds)
     }
 }
 
+TABLE_STORY(a_bound_part_of_each_size_outlives_its_entry, play_in_two_worlds)
+{
+    for (es_table_kind kind = ES_TABLE_SET; kind <= ES_TABLE_BAG; kind++) {
+        const es_table table = new_table(.kind = kind);
+        char text[8 * ESI_LOAN_SHORT_WORDS], other[sizeof text];
+        memset(text, 'a', sizeof text);
+        memset(other, 'b', sizeof other);
+        for (size_t size = 8; size <= sizeof text; size += 8) {
+            es_term lent = es_none();
+            put(table, 1, ES_TUPLE(es_bytes(text, size), es_bytes(text, 8), 0));
+            EXPECT(es_table_lookup(table, 1, ES_TUPLE(&lent, "aaaaaaaa", ES_ANY)));
+            es_table_delete(table, 1);
+            put(table, 1, ES_TUPLE(es_bytes(other, size), es_bytes(other, 8), 0)); /* it may get the memory */
+            EXPECT_EQUAL(lent, es_bytes(text, size));
+            EXPECT(!es_table_lookup(table, 1, ES_TUPLE(lent, ES_ANY, ES_ANY)));
+            es_table_delete(table, 1);
+        }
+    }
+}
+
 static void borrows(es_term table)
 {
     es_term value;
