@@ -99,6 +99,15 @@ static APART es_bin shared_and_released(void)
     return kept;
 }
 
+/* Frees `count` blocks of `other_size` after the one that it returns. */
+static APART char *freed_before(size_t size, int count, size_t other_size)
+{
+    char *memory = freed(size);
+    for (int i = 0; i < count; i++)
+        free(hide(malloc(other_size)));
+    return memory;
+}
+
 /* Messages have a quarantine of their own. */
 static APART char *freed_before_messages(void)
 {
@@ -150,6 +159,10 @@ BUG(read_after_free, "use after free.*1 byte inside a block.*ALLOCATED.*FREED", 
 BUG(pointer_that_was_never_set, "sig(segv|bus)", sink = **(char **)recycled())
 BUG(read_after_free_of_large, "use after free.*FREED", sink = freed(1000000)[900000])
 BUG(read_after_free_of_more_than_the_quarantine, "use after free.*FREED", char *memory = aligned_alloc(2 << 20, 64); release(hide(memory)); sink = *memory)
+BUG(read_after_large_blocks, "use after free.*FREED", sink = *freed_before(10, 12, 1000000))
+BUG(read_of_large_after_small_blocks, "use after free.*FREED", sink = *freed_before(1000000, 1000, 4000))
+BUG(read_of_large_after_large_blocks, "use after free.*FREED", sink = *freed_before(1000000, 7, 1000000))
+BUG(read_of_large_after_large_messages, "use after free.*FREED", char *memory = freed(1000000); for (int i = 0; i < 12; i++) es_free(es_alloc(1000000)); sink = *memory)
 BUG(read_after_messages, "use after free.*FREED", sink = *freed_before_messages())
 BUG(read_after_realloc, "use after free", char *old = block(10); hide(realloc(hide(old), 20)); sink = *old)
 BUG(read_after_es_free, "use after free.*es_alloc", char *memory = es_alloc(10); es_free(hide(memory)); sink = *memory)

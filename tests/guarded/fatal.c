@@ -1,6 +1,8 @@
 /* fatal.c - bugs that a guarded build finds where no process can end alone, or only with a larger quarantine. */
+#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include "cases.h"
 
 void plain_free(void *block);
@@ -15,5 +17,16 @@ CASE(in_a_thread, pthread_t thread; pthread_create(&thread, NULL, overflows, NUL
      pthread_join(thread, NULL))
 CASE(in_a_library, void *block = malloc(10); free(hide(block)); plain_free(block))
 
-CASE(long_after_the_free, char *block = hide(malloc(10)); free(hide(block));
+/* A larger quarantine keeps no pages of large blocks. */
+static void frees_large_block(void)
+{
+    enum { BYTES = 1 << 20 };
+    unsigned char state;
+    char *block = memset(hide(valloc(BYTES)), 1, BYTES);
+    free(hide(block));
+    assert(mincore(hide(block), 1, &state) == 0);
+    assert(!(state & 1));
+}
+
+CASE(long_after_the_free, frees_large_block(); char *block = hide(malloc(10)); free(hide(block));
      for (int i = 0; i < 4000; i++) free(hide(malloc(1000))); sink = *block)
