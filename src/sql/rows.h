@@ -10,7 +10,8 @@ struct esi_sql_rows {
     size_t column_count, value_count, capacity;
     struct esi_sql_column *columns; /* one block has them and their names */
     es_term *values;                /* row after row; none stands for the next term of `builder` */
-    es_builder *builder;            /* a list of the values that need more than a word; NULL: there is none */
+    struct esi_sql_boxes *boxes;    /* of floats and short texts; the newest block */
+    es_builder *builder;            /* a list of the other values of more than a word; NULL: there is none */
     es_term built;
     uint64_t *words; /* of the list and its maps */
 };
@@ -26,6 +27,10 @@ void esi_sql_rows_set_columns(struct esi_sql_rows *rows, int count, esi_sql_colu
                               void *source);
 void esi_sql_rows_add_integer(struct esi_sql_rows *rows, int64_t value);
 void esi_sql_rows_add_atom(struct esi_sql_rows *rows, es_term atom);
+void esi_sql_rows_add_float(struct esi_sql_rows *rows, double value);
+
+/* As esi_sql_value_build(). */
+void esi_sql_rows_add_text(struct esi_sql_rows *rows, enum esi_sql_type type, es_bin text);
 
 /* Allocates space for `count` further values in one step. */
 void esi_sql_rows_reserve(struct esi_sql_rows *rows, size_t count);

@@ -203,7 +203,7 @@ static bool time_parse(const char *text, int64_t *out_us)
 
 /* ---- terms ---- */
 
-static bool text_is_valid(es_bin text)
+bool esi_sql_text_is_valid(es_bin text)
 {
     return text.size == 0 ||
            (esi_utf8_is_valid((const char *)text.data, text.size) && !memchr(text.data, 0, text.size));
@@ -212,7 +212,7 @@ static bool text_is_valid(es_bin text)
 static bool value_is_valid(const struct esi_sql_value *value)
 {
     if (value->type == ESI_SQL_TEXT)
-        return text_is_valid(value->bytes);
+        return esi_sql_text_is_valid(value->bytes);
     if (value->type == ESI_SQL_JSON)
         return esi_sql_json_is_valid(value->bytes);
     if (value->type == ESI_SQL_TIME)
@@ -275,7 +275,7 @@ static bool value_build_typed(es_builder *builder, enum esi_sql_type type, const
 
 void esi_sql_value_build(es_builder *builder, enum esi_sql_type type, es_bin text)
 {
-    if (type == ESI_SQL_BLOB || !text_is_valid(text)) {
+    if (type == ESI_SQL_BLOB || !esi_sql_text_is_valid(text)) {
         es_build(builder, ES_SQL_BLOB(text));
         return;
     }

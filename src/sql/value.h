@@ -30,6 +30,9 @@ enum { ESI_SQL_TIME_BYTES = 40, ESI_SQL_NUMBER_BYTES = 32 };
 /* ES_EINVAL: `term` has the form of no value. ES_ERANGE: it has one, with invalid contents. Neither sets a detail. */
 es_err esi_sql_value_read(es_term term, struct esi_sql_value *out);
 
+/* Is it UTF-8 without a zero byte? */
+bool esi_sql_text_is_valid(es_bin text);
+
 /* Adds the value of `type` that `text` spells. If it spells none, that is a text, or else a blob. */
 void esi_sql_value_build(es_builder *builder, enum esi_sql_type type, es_bin text);
 

@@ -132,6 +132,11 @@ class Both:
                         if kind != 'TEXT':
                             self.assertEqual(answer.term.replace(' ', ''), f'[#{{<<"v">>=>{term}}}]'.replace(' ', ''))
 
+    def test_many_rows_keep_their_floats_and_texts_of_each_length(self):
+        rows = self.start().rows('WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 2999) '
+                                 'SELECT i, CAST(i AS DOUBLE PRECISION) / 4 AS f, substr($1, 1 + i % 7, i % 80) AS t FROM n', binary('abcdefghi' * 10))
+        self.assertEqual(rows, [{'i': i, 'f': i / 4, 't': ('abcdefghi' * 10)[i % 7:][:i % 80]} for i in range(3000)])
+
     def test_returning_gives_the_types_of_the_columns(self):
         node = self.start([(1, 'CREATE TABLE a (f DOUBLE PRECISION, n BIGINT, b BOOLEAN, d DECIMAL);'
                                'CREATE TABLE b (n BIGINT, f DOUBLE PRECISION, b BOOLEAN, d DECIMAL)')])
