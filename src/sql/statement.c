@@ -41,8 +41,10 @@ enum esi_sql_verb esi_sql_verb_of(const char *sql)
 {
     static const char *const queries[] = {"SELECT", "UPDATE", "INSERT",  "DELETE",
                                           "WITH",   "VALUES", "REPLACE", "MERGE"};
+    sql = esi_sql_skip_blanks(sql);
+    const int initial = *sql & ~('a' - 'A'); /* a letter in upper case */
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
-        if (esi_sql_skip_word(&sql, queries[i]))
+        if (initial == *queries[i] && esi_sql_skip_word(&sql, queries[i]))
             return ESI_SQL_QUERY;
     }
     if (esi_sql_skip_word(&sql, "BEGIN") || esi_sql_skip_word(&sql, "START"))

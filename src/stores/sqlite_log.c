@@ -9,6 +9,8 @@
  * copying if the log has been restarted since the checkpoint began. No restart can follow while that lock is held. The guard
  * relies only on the index, so it does not matter which library or OS process the writer belongs to.
  *
+ * The VFS also reports each use of a file to a hook.
+ *
  * The locks and the layout are those of "WAL-mode File Format" in SQLite's manual. */
 #include "stores/sqlite_log.h"
 
@@ -25,7 +27,7 @@ enum { WRITE_LOCK = 0, CHECKPOINT_LOCK = 1, COPY_LOCK = 3, FIRST_MARK_LOCK = 4, 
 /* Offsets in the index, in words of 32 bits. */
 enum { INDEX_FRAMES = 4, INDEX_SALT = 8, INDEX_COPIED_FRAMES = 24 };
 
-/* It lies after the default VFS's own data of a database file. Only the file's connection uses it. */
+/* It lies after the default VFS's own data of a file. Only the file's connection uses it. */
 struct guard {
     sqlite3_io_methods methods; /* first, since the file points here */
     const sqlite3_io_methods *inner;
@@ -94,6 +96,34 @@ static int guard_unmap(sqlite3_file *file, int deletes)
     return guard->inner->xShmUnmap(file, deletes);
 }
 
+/* ---- the hook ---- */
+
+static _Atomic(void (*)(void)) io_hook;
+
+void esi_sqlite_set_io_hook(void (*hook)(void))
+{
+    io_hook = hook;
+}
+
+static void io_begin(void)
+{
+    void (*hook)(void) = io_hook;
+    if (hook)
+        hook();
+}
+
+static int io_read(sqlite3_file *file, void *buffer, int size, sqlite3_int64 offset)
+{
+    io_begin();
+    return guard_of(file)->inner->xRead(file, buffer, size, offset);
+}
+
+static int io_write(sqlite3_file *file, const void *buffer, int size, sqlite3_int64 offset)
+{
+    io_begin();
+    return guard_of(file)->inner->xWrite(file, buffer, size, offset);
+}
+
 /* ---- the VFS ---- */
 
 static pthread_mutex_t vfs_lock =
@@ -108,17 +138,22 @@ static size_t vfs_guard_offset(void)
 static int vfs_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int flags, int *out_flags)
 {
     (void)vfs;
+    io_begin();
     const int code = inner_vfs->xOpen(inner_vfs, path, file, flags, out_flags);
-    if (code != SQLITE_OK || !(flags & SQLITE_OPEN_MAIN_DB))
+    if (code != SQLITE_OK)
         return code;
-    if (file->pMethods->iVersion < 2 || !file->pMethods->xShmMap) /* it cannot share a log */
-        return SQLITE_OK;
     struct guard *guard = (void *)((char *)file + vfs_guard_offset());
     *guard = (struct guard){.methods = *file->pMethods, .inner = file->pMethods};
+    guard->methods.xRead = io_read;
+    guard->methods.xWrite = io_write;
+    file->pMethods = &guard->methods;
+    if (!(flags & SQLITE_OPEN_MAIN_DB))
+        return SQLITE_OK;
+    if (guard->inner->iVersion < 2 || !guard->inner->xShmMap) /* it cannot share a log */
+        return SQLITE_OK;
     guard->methods.xShmLock = guard_lock;
     guard->methods.xShmMap = guard_map;
     guard->methods.xShmUnmap = guard_unmap;
-    file->pMethods = &guard->methods;
     return SQLITE_OK;
 }
 

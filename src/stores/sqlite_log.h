@@ -18,6 +18,9 @@ struct esi_sqlite_log {
  * connection are safe beside a writer. Blocks. */
 int esi_sqlite_open_guarded(const char *path, int flags, sqlite3 **out);
 
+/* From now on such connections call `hook` before they open, read or write a file. Any thread. */
+void esi_sqlite_set_io_hook(void (*hook)(void));
+
 /* Returns the state of the main database's log, without `can_restart`. It takes no lock and makes no system call, so the
  * fields may be of different moments. */
 struct esi_sqlite_log esi_sqlite_log_peek(sqlite3 *database);
