@@ -9,7 +9,7 @@ enum { PROBES = 8, STATEMENT_BYTES_MAX = 8192 };
 
 static _Atomic(uint64_t) generation;
 
-int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_ns)
+static int cache_search(struct esi_sql_cache *cache, const char *sql, int64_t now_ns)
 {
     const size_t length = strnlen(sql, STATEMENT_BYTES_MAX);
     if (length == STATEMENT_BYTES_MAX)
@@ -32,6 +32,20 @@ int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_
     *expired = (struct esi_sql_cache_slot){copy, hash, now_ns + ESI_SQL_CACHE_LIFETIME_NS, 1};
     free(old);
     return (int)(expired - cache->slots);
+}
+
+/* A loop often repeats one statement, and the hash takes much longer than a comparison. */
+int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_ns)
+{
+    struct esi_sql_cache_slot *last = &cache->slots[cache->last_slot];
+    if (last->expires_ns > now_ns && strcmp(last->sql, sql) == 0) {
+        last->use_count++;
+        return cache->last_slot;
+    }
+    const int slot = cache_search(cache, sql, now_ns);
+    if (slot != ESI_SQL_NO_SLOT)
+        cache->last_slot = slot;
+    return slot;
 }
 
 void esi_sql_cache_clear(struct esi_sql_cache *cache)

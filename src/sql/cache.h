@@ -19,6 +19,7 @@ struct esi_sql_cache {
         int64_t expires_ns;
         int64_t use_count; /* 1: what the driver has for the slot is obsolete */
     } slots[ESI_SQL_CACHE_SLOTS];
+    int last_slot;
 };
 
 /* Counts a use of `sql`, and returns its slot or ESI_SQL_NO_SLOT. */

@@ -225,7 +225,8 @@ static bool value_is_valid(const struct esi_sql_value *value)
     return is_valid;
 }
 
-es_err esi_sql_value_read(es_term term, struct esi_sql_value *out)
+/* False: `term` has the form of no value. */
+static bool value_read_form(es_term term, struct esi_sql_value *out)
 {
     *out = (struct esi_sql_value){.integer = es_is(term, es_am_true)};
     if (es_is(term, ES_SQL_NULL))
@@ -247,8 +248,21 @@ es_err esi_sql_value_read(es_term term, struct esi_sql_value *out)
     else if (es_match(term, ES_SQL_JSON(&out->bytes)))
         out->type = ESI_SQL_JSON;
     else
+        return false;
+    return true;
+}
+
+es_err esi_sql_value_read(es_term term, struct esi_sql_value *out)
+{
+    if (!value_read_form(term, out))
         return es_is_integer(term) ? ES_ERANGE : ES_EINVAL;
     return value_is_valid(out) ? ES_OK : ES_ERANGE;
+}
+
+void esi_sql_value_read_valid(es_term term, struct esi_sql_value *out)
+{
+    if (!value_read_form(term, out))
+        es_exit(es_am_badarg);
 }
 
 /* `text` is valid. False: it spells no value of `type`. */

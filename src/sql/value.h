@@ -30,6 +30,9 @@ enum { ESI_SQL_TIME_BYTES = 40, ESI_SQL_NUMBER_BYTES = 32 };
 /* ES_EINVAL: `term` has the form of no value. ES_ERANGE: it has one, with invalid contents. Neither sets a detail. */
 es_err esi_sql_value_read(es_term term, struct esi_sql_value *out);
 
+/* The same for a term that has passed it. It does not check the contents again. */
+void esi_sql_value_read_valid(es_term term, struct esi_sql_value *out);
+
 /* Is it UTF-8 without a zero byte? */
 bool esi_sql_text_is_valid(es_bin text);
 
