@@ -99,6 +99,16 @@ static APART es_bin shared_and_released(void)
     return kept;
 }
 
+static APART es_bin large_and_released(void)
+{
+    static char bytes[1000000];
+    es_term term = es_keep(es_bytes(bytes, sizeof bytes));
+    es_bin kept;
+    es_match(term, &kept);
+    es_drop(term);
+    return kept;
+}
+
 /* Frees `count` blocks of `other_size` after the one that it returns. */
 static APART char *freed_before(size_t size, int count, size_t other_size)
 {
@@ -163,6 +173,7 @@ BUG(read_after_large_blocks, "use after free.*FREED", sink = *freed_before(10, 1
 BUG(read_of_large_after_small_blocks, "use after free.*FREED", sink = *freed_before(1000000, 1000, 4000))
 BUG(read_of_large_after_large_blocks, "use after free.*FREED", sink = *freed_before(1000000, 7, 1000000))
 BUG(read_of_large_after_large_messages, "use after free.*FREED", char *memory = freed(1000000); for (int i = 0; i < 12; i++) es_free(es_alloc(1000000)); sink = *memory)
+BUG(read_of_a_large_binary_after_others, "use after free.*a block of malloc", es_bin bytes = large_and_released(); for (int i = 0; i < 5; i++) large_and_released(); sink = bytes.data[0])
 BUG(read_after_messages, "use after free.*FREED", sink = *freed_before_messages())
 BUG(read_after_realloc, "use after free", char *old = block(10); hide(realloc(hide(old), 20)); sink = *old)
 BUG(read_after_es_free, "use after free.*es_alloc", char *memory = es_alloc(10); es_free(hide(memory)); sink = *memory)

@@ -62,6 +62,21 @@ REAL_STORY(a_crash_reports_the_bytes_that_it_leaves_and_frees_none, 1, "")
     }
 }
 
+static es_shared_bin shared;
+
+static void makes_binary_and_crashes(void)
+{
+    static const char bytes[MIB];
+    es_must(es_shared_bin_make(bytes, sizeof bytes, &shared));
+    abort();
+}
+
+REAL_STORY(a_large_shared_binary_counts_too, 1, "")
+{
+    EXPECT_COMPARE(leak_of(makes_binary_and_crashes, ES_WITH(.label = "b")), >=, MIB);
+    es_shared_bin_release(shared);
+}
+
 static void *frees(void *block)
 {
     free(block);
