@@ -158,6 +158,7 @@ SQL_STORY(it_takes_a_thread_before_it_writes_to_a_file)
     while (!insert(SPILLED_BYTES) && !story_notes.failures);
     EXPECT_COMPARE(blocking_io_count, >, 0);
     EXPECT_INT(quick_io_count, 0);
+    insert_until_quick();
     QUERY("COMMIT");
     expect_rows(row_count);
 }
@@ -182,6 +183,13 @@ SQL_STORY(it_takes_a_thread_after_many_steps_and_keeps_its_transaction)
     EXPECT(!ended_quickly);
     QUERY("COMMIT");
     expect_rows(1);
+}
+
+SQL_STORY(outside_a_transaction_a_long_read_begins_again_in_a_thread)
+{
+    es_start(&shop, 0);
+    REPEAT_UNTIL(query_began_quickly(COUNT, 0), (void)0);
+    EXPECT(!query_began_quickly(COUNT, MANY_STEPS));
 }
 
 SQL_STORY(its_error_fails_the_transaction)
