@@ -18,11 +18,24 @@ static struct {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
+/* A guarded build keeps no spare memory. Its malloc() would fill the bytes, which the caller overwrites. */
+static void *spare_alloc_guarded(size_t bytes, size_t *room)
+{
+    void *memory = esi_shadow.alloc(bytes, false);
+    if (memory) {
+        esi_shadow.set_kind(memory, ESI_KIND_MALLOC);
+        *room = bytes;
+    }
+    return memory;
+}
+
 void *esi_spare_take(size_t bytes, size_t *room)
 {
     void *memory = NULL;
     if (bytes < LEAST || bytes > MOST || esi_fail_is_armed())
         return NULL;
+    if (esi_shadow_is_on())
+        return spare_alloc_guarded(bytes, room);
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (int i = 0; i < PLACES && !memory; i++)
         if (spares[i].memory && spares[i].room >= bytes && spares[i].room / 2 <= bytes) {
