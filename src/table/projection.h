@@ -8,8 +8,9 @@
 #include "table/entry.h"
 
 /* A part of a pattern for which the words do not suffice selects all that lies under it. Each level takes at least
- * two, so no selection is deeper than es_match() looks for ES_ANY. */
-enum { ESI_PROJECTION_WORDS = 128 };
+ * two, so no selection is deeper than es_match() looks for ES_ANY. The number is small, since a read
+ * may have several projections on its stack. */
+enum { ESI_PROJECTION_WORDS = 40 };
 
 /* A term with the pattern's shape. Its leaves are ES_ANY, and es_none() for "all of it". */
 struct esi_projection {
