@@ -4,6 +4,8 @@
  * system call first, since an event will come. So a request and its answer cost one system call each. This
  * holds only for TCP, and only until the poller has reported the peer's end or urgent data, since a read
  * stops before those. */
+#include <sys/param.h>
+#include "base/touch.h"
 #include "port/stream.h"
 
 #include <errno.h>
@@ -156,6 +158,9 @@ static int64_t read_ahead(struct esi_process *self, struct esi_descriptor *d, vo
     return result;
 }
 
+/* One read returns no more of that data, so es_read() need not touch the rest of a large buffer. */
+enum { AHEAD_BYTES_MAX = 64 << 10 };
+
 static int64_t read_once(struct esi_process *self, struct esi_descriptor *d, void *buffer, size_t size,
                          int64_t deadline_ns)
 {
@@ -164,7 +169,7 @@ static int64_t read_once(struct esi_process *self, struct esi_descriptor *d, voi
         return esi_fail(self, ES_EINVAL, "read: no room for even one byte");
     /* relaxed: read_ahead() takes the lock before it uses the data. */
     if (atomic_load_explicit(&d->stream, memory_order_relaxed))
-        result = read_ahead(self, d, buffer, size);
+        result = read_ahead(self, d, buffer, MIN(size, (size_t)AHEAD_BYTES_MAX));
     return result ? result : stream_read_some(self, d, buffer, size, deadline_ns);
 }
 
@@ -175,30 +180,19 @@ static void charge_bytes(struct esi_process *self, int64_t count)
     esi_charge(self, 1 + (count > 0 ? (int)(count / BYTES_A_REDUCTION) : 0));
 }
 
-/* If data was read ahead, the runtime itself writes to the buffer, where a fault ends the node. So a bad
- * pointer is found here, before entering, where it ends only the calling process. */
+/* If data was read ahead, the runtime itself writes to the buffer. */
 static void touch_if_read_ahead(int fd, void *buffer, size_t size)
 {
     struct esi_descriptor *d = esi_descriptor_find(fd);
     if (d && atomic_load_explicit(&d->stream, memory_order_relaxed))
-        esi_stream_touch(buffer, size);
-}
-
-void esi_stream_touch(void *buffer, size_t size)
-{
-    enum { PAGE = 4096 };
-    volatile char *bytes = buffer;
-    for (size_t i = 0; i < size; i += PAGE)
-        bytes[i] = bytes[i];
-    if (size)
-        bytes[size - 1] = bytes[size - 1];
+        esi_touch_buffer(buffer, size);
 }
 
 int64_t es_read(int fd, void *buffer, size_t size, int64_t deadline_ns)
 {
     struct esi_process *self;
     struct esi_descriptor *d;
-    touch_if_read_ahead(fd, buffer, size);
+    touch_if_read_ahead(fd, buffer, MIN(size, (size_t)AHEAD_BYTES_MAX));
     es_err error = esi_stream_enter("read", fd, &self, &d);
     if (error != ES_OK)
         return error;

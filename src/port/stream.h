@@ -110,7 +110,4 @@ int esi_stream_try_accept(struct esi_process *self, int listener, bool was_pause
 /* As es_accept() without a deadline, for a listener at which operators arrive: reserve.h. */
 int64_t esi_stream_accept_with_reserve(int listener, es_address *peer);
 
-/* Faults if the caller of a public function may not write to all of `buffer`. Call outside the runtime. */
-void esi_stream_touch(void *buffer, size_t size);
-
 #endif

@@ -1,7 +1,9 @@
 /* packet.c - proves packets, active mode and a change of owner at their limits. */
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/mman.h>
 #include "base/fail.h"
+#include "expect.h"
 #include "platform/os.h"
 #include "quiet_watchdog.h"
 #include "streams.h"
@@ -146,6 +148,61 @@ STORY(many_packets_that_wait_are_read_whole_and_in_order, "")
         EXPECT(es_read_packet(pair[1], back, sizeof back, soon()) == (int64_t)(7001 / (i + 1)));
         EXPECT(memcmp(back, data + i, 7001 / (i + 1)) == 0);
     }
+}
+
+/* ---------------------------------------------------------------- large buffers */
+
+enum { LARGE_BYTES = 1 << 20, WRITABLE_BYTES = 64 << 10 };
+
+/* Only the beginning of the buffer is writable. */
+static char *large_buffer(void)
+{
+    char *buffer = mmap(NULL, LARGE_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    EXPECT_INT(mprotect(buffer, WRITABLE_BYTES, PROT_READ | PROT_WRITE), 0);
+    return buffer;
+}
+
+STORY(a_read_does_not_touch_the_rest_of_a_large_buffer, "")
+{
+    static char line[10000];
+    int pair[2];
+    char *buffer = large_buffer();
+    open_packets(pair, ES_PACKET_LINE, 0);
+    memset(line, 'x', sizeof line - 1);
+    line[sizeof line - 1] = '\n';
+    puts_bytes(pair[0], line, sizeof line);
+    EXPECT_INT(es_read_packet(pair[1], buffer, LARGE_BYTES, soon()), sizeof line);
+    EXPECT_INT(memcmp(buffer, line, sizeof line), 0);
+    puts_bytes(pair[0], "a\nb", 3);
+    EXPECT_INT(es_read_packet(pair[1], buffer, LARGE_BYTES, soon()), 2);
+    EXPECT_INT(es_read(pair[1], buffer, LARGE_BYTES, soon()), 1);
+    EXPECT_INT(munmap(buffer, LARGE_BYTES), 0);
+}
+
+static char *short_buffer;
+
+static void reads_past_its_buffer(void)
+{
+    static char line[10000];
+    int pair[2];
+    open_packets(pair, ES_PACKET_LINE, 0);
+    line[sizeof line - 1] = '\n';
+    puts_bytes(pair[0], line, sizeof line);
+    EXPECT_INT(es_read_packet(pair[1], short_buffer, sizeof line, soon()), ES_EINVAL); /* does not return */
+}
+
+REAL_STORY(a_buffer_that_ends_within_a_long_packet_ends_only_its_process, 1, "")
+{
+    if (ESI_ASAN || ESI_TSAN) /* they report the fault themselves */
+        return;
+    char *buffer = large_buffer();
+    short_buffer = buffer + WRITABLE_BYTES - 8192;
+    es_ref monitor;
+    es_spawn_monitor(&monitor, reads_past_its_buffer);
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+    EXPECT_INT(munmap(buffer, LARGE_BYTES), 0);
 }
 
 /* ---------------------------------------------------------------- the end, and changes of the mode */
