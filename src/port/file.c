@@ -627,12 +627,40 @@ es_err es_file_list_directory(const char *path, es_term *out)
 
 /* ---------------------------------------------------------------- whole files */
 
+enum { READ_ALL_FLAGS = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK };
+
+/* Reads a small file into w->all if the kernel has all of it in its caches. False: act_read_all() must do that. It
+ * gets the descriptor, since the writer of a FIFO would notice a second open(). */
+static bool read_all_cached(struct work *w)
+{
+    struct stat status;
+    w->fd = open_cached(w->path, READ_ALL_FLAGS);
+    if (w->fd < 0 || esi_os_fstat(w->fd, &status) != 0)
+        return false;
+    if (!S_ISREG(status.st_mode) || status.st_size == 0 || status.st_size > CACHED_MAX)
+        return false;
+    const size_t size = (size_t)status.st_size;
+    struct esi_shared *all = esi_shared_new(size + 1); /* a further byte shows that the size is wrong */
+    if (!all)
+        return false;
+    const struct iovec part = {esi_shared_bytes(all), size + 1};
+    if (esi_os_preadv2(w->fd, &part, 1, 0, RWF_NOWAIT) != status.st_size) {
+        esi_shared_unref(all);
+        return false;
+    }
+    esi_shared_cut(all, size);
+    esi_shared_seal(all);
+    w->all = all;
+    return true;
+}
+
 /* Reads the whole file into w->all. Its reported size is only a hint: files in /proc report 0, and other
  * files may grow. */
 static int64_t act_read_all(struct work *w)
 {
     struct stat status;
-    w->fd = esi_os_open(w->path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0);
+    if (w->fd < 0)
+        w->fd = esi_os_open(w->path, READ_ALL_FLAGS, 0);
     if (w->fd < 0 || esi_os_fstat(w->fd, &status) != 0)
         return -1;
     size_t room = status.st_size > 0 ? (size_t)status.st_size + 1 : 4096, size = 0;
@@ -672,7 +700,8 @@ es_err es_file_read_all(const char *path, es_term *out)
     if (error != ES_OK)
         return error;
     struct work *w = work_at(self, act_read_all, path, NULL);
-    if (!w || work_do(self, w) < 0) {
+    const bool is_cached = w && read_all_cached(w);
+    if (!w || (!is_cached && work_do(self, w) < 0)) {
         error = w ? file_failed(self, "read_all", path, w->code)
                   : esi_fail(self, ES_ENOMEM, "file_read_all: no memory");
         if (w)

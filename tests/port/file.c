@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include "expect.h"
 #include "leftovers.h"
 #include "base/fail.h"
 #include "platform/injection.h"
@@ -76,6 +77,25 @@ STORY(many_mebibytes_go_through_in_pieces, "RES-06")
     EXPECT(bin.size == SIZE && memcmp(bin.data, data, SIZE) == 0);
     es_drop(term);
     EXPECT(es_file_remove(in_folder("large")) == ES_OK);
+}
+
+/* The kernel has a file in its cache, or may have to read it. Those of /sys report a size that they do not have. */
+REAL_STORY(a_small_file_is_read_whole_wherever_it_is, 1, "")
+{
+    static char text[(64 << 10) + 2];
+    const size_t sizes[] = {0, 1, 100, 4096, sizeof text - 2, sizeof text - 1};
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        memset(text, 'a' + (int)i, sizes[i]);
+        EXPECT_INT(es_file_write_all(in_folder("small"), bytes_of(text)), ES_OK);
+        EXPECT(holds(in_folder("small"), text));
+        const int fd = (int)es_file_open(in_folder("small"), O_RDONLY, 0);
+        posix_fadvise(fd, 4096, 0, POSIX_FADV_DONTNEED);
+        EXPECT(holds(in_folder("small"), text));
+        EXPECT_INT(es_close(fd), ES_OK);
+    }
+    EXPECT_INT(es_file_remove(in_folder("small")), ES_OK);
+    if (access("/sys/class/net/lo/addr_len", R_OK) == 0)
+        EXPECT(holds("/sys/class/net/lo/addr_len", "6\n"));
 }
 
 /* es_file_open() finds simulated files, chmod(2) only real ones. */
@@ -332,6 +352,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_written_is_read),
         cmocka_unit_test(many_mebibytes_go_through_in_pieces),
+        cmocka_unit_test(a_small_file_is_read_whole_wherever_it_is),
         cmocka_unit_test(a_whole_file_is_replaced_in_one_step),
         cmocka_unit_test(a_file_is_the_old_or_the_new_one_whenever_the_power_fails),
         cmocka_unit_test(names_kinds_and_sizes_are_told),
