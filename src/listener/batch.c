@@ -7,6 +7,8 @@
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
 #include "proc/mailbox/signal.h"
+#include "proc/node/hooks.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/when_idle.h"
 
@@ -42,7 +44,8 @@ static void batch_arrive(struct esi_process *self, struct esi_message *signal)
 static bool batch_await_idle(struct esi_connection *c, bool may_rest)
 {
     static const struct esi_signal_kind kind = {.name = "batch", .arrive = batch_arrive};
-    const struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter();
+    self->has_wait_hook = true;
     struct esi_message *signal = esi_message_new_private(ESI_WHEN_IDLE_BYTES);
     const bool has_memory = signal != NULL;
     const bool is_limited = self->flags & ESI_FLAG_LIMITED; /* its mailbox would fill during a rest */
@@ -81,6 +84,29 @@ bool esi_batch_hold(struct esi_connection *c, bool is_after_call)
     const bool may_rest = !is_after_call && queued <= RESTING_BYTES_MAX;
     c->is_holding = c->awaits_idle || batch_await_idle(c, may_rest);
     return c->is_holding;
+}
+
+/* The caller is registered for its wait, so it cannot run `terminate`. If the send lacks memory, the process therefore
+ * exits as if it were killed in that wait. */
+static bool batch_send_before_wait(struct esi_process *self)
+{
+    struct esi_connection *c = esi_notifier_context_of(self);
+    if (!c || !c->is_holding || esi_process_is_doomed(self))
+        return false;
+    const int code = *es_errno();
+    const bool has_terminate_hook = self->has_terminate_hook;
+    self->has_terminate_hook = false;
+    esi_leave();
+    esi_connection_send(c);
+    esi_enter();
+    self->has_terminate_hook = has_terminate_hook;
+    *es_errno() = code;
+    return true;
+}
+
+__attribute__((constructor(150))) static void batch_register(void)
+{
+    esi_before_wait_hook = batch_send_before_wait;
 }
 
 void esi_batch_cancel_wakeup(struct esi_connection *c)

@@ -3,7 +3,7 @@
  * A broadcast takes several time slices, so each subscriber runs before its next message arrives, and an empty mailbox
  * does not show that a burst is over. An idle scheduler does (proc/schedule/when_idle.h). The connection rests until
  * then, handles the messages that have accumulated, and sends after the last of them. Any other send ends the
- * hold earlier. */
+ * hold earlier, and so does a callback that is about to wait. */
 #ifndef LISTENER_BATCH_H
 #define LISTENER_BATCH_H
 

@@ -9,7 +9,7 @@
 #include "proc/schedule/when_idle.h"
 #include "real_node.h"
 
-ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush, starve);
+ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush, starve, sleeps, calls, hibernates, blocks);
 
 enum { MS = 1000000, HOLD_NS = 20 * MS, BURST = 16 };
 
@@ -34,6 +34,36 @@ ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags)
 
 /* ---- a subscriber: it writes each binary, and obeys atoms ---- */
 
+static _Atomic bool is_blocking;
+
+/* Takes time without a wait, which would send the output. */
+static void yield_until(int64_t end_ns)
+{
+    while (es_now_ns() < end_ns)
+        es_yield();
+}
+
+static void outlast_hold(void)
+{
+    yield_until(es_now_ns() + (int64_t)2 * HOLD_NS);
+}
+
+static void subscriber_wait(es_term how)
+{
+    if (es_is(how, sleeps))
+        es_sleep(ES_INFINITY);
+    if (es_is(how, calls))
+        es_drop(es_call(es_whereis(calls), 0, ES_INFINITY));
+    while (es_is(how, hibernates))
+        es_hibernate();
+    if (es_is(how, blocks)) {
+        ES_BLOCKING {
+            while (is_blocking)
+                usleep(1000);
+        }
+    }
+}
+
 static es_answer subscriber_info(session *self, es_term message)
 {
     (void)self;
@@ -47,19 +77,21 @@ static es_answer subscriber_info(session *self, es_term message)
     if (es_is(message, spin))
         es_send(es_self(), spin);
     if (es_is(message, listens)) {
+        outlast_hold();
         es_receive {
             es_case(ES_ANY)
                 es_connection_write("stray");
-            es_after(2 * HOLD_NS / MS) {
+            es_after(0) {
             }
         }
     }
     if (es_is(message, dawdle))
-        es_sleep(2 * HOLD_NS / MS);
+        outlast_hold();
     if (es_is(message, flush)) {
         EXPECT_INT(es_connection_flush(), 0);
-        es_sleep(ES_INFINITY);
+        yield_until(INT64_MAX);
     }
+    subscriber_wait(message);
     int allocation;
     if (es_match(message, ES_TUPLE(starve, &allocation))) {
         es_connection_write("x");
@@ -264,13 +296,42 @@ STORY(held_output_is_sent_once_after_a_stop_a_crash_or_a_kill, "")
     }
 }
 
-STORY(a_callback_that_waits_can_flush_held_output_first, "")
+STORY(a_callback_that_computes_can_flush_held_output_first, "")
 {
     const struct client client = client_of(&batching);
     send_together(client.server, "x", flush);
     EXPECT_READ(client.fd, "x");
     es_send_exit(client.server, es_am_kill);
     EXPECT_INT(rest_of(client.fd), 0);
+}
+
+static void sleeps_for_ever(void)
+{
+    es_sleep(ES_INFINITY);
+}
+
+STORY(held_output_is_sent_once_before_a_callback_waits, "")
+{
+    const es_atom waits[] = {sleeps, calls, hibernates};
+    const es_pid callee = es_spawn(sleeps_for_ever);
+    EXPECT_INT(es_register(calls, callee), ES_OK);
+    for (size_t i = 0; i < sizeof waits / sizeof *waits; i++) {
+        const struct client client = client_of(&batching);
+        send_together(client.server, "x", waits[i]);
+        EXPECT_READ(client.fd, "x");
+        es_send_exit(client.server, es_am_kill);
+        EXPECT_INT(rest_of(client.fd), 0);
+    }
+    es_send_exit(callee, es_am_kill);
+}
+
+REAL_STORY(held_output_is_sent_before_a_blocking_section, 1, "")
+{
+    const struct client client = client_of(&batching);
+    is_blocking = true;
+    send_together(client.server, "x", blocks);
+    EXPECT_READ(client.fd, "x");
+    is_blocking = false;
 }
 
 SIMULATED_STORY(a_callback_receives_nothing_if_a_hold_ends_while_it_runs_or_before, "")
@@ -294,10 +355,11 @@ static void listen_for_anything(void)
 {
     if (!is_listening)
         return;
+    outlast_hold();
     es_receive {
         es_case(ES_ANY)
             stray_count++;
-        es_after(2 * HOLD_NS / MS) {
+        es_after(0) {
         }
     }
     listened_count++;
@@ -405,6 +467,32 @@ SIMULATED_STORY(the_callbacks_of_an_upgrade_receive_nothing_and_held_output_foll
         expect_quiet_moves(&curious_listener, rests);
         expect_quiet_moves(&write_only_listener, rests);
     }
+}
+
+static es_err drowsy_code_change(session *self, es_term old, es_term extra)
+{
+    (void)self, (void)old, (void)extra;
+    es_sleep(2 * HOLD_NS / MS);
+    return ES_OK;
+}
+
+static es_answer drowsy_sent(session *self)
+{
+    es_send(self->test, flush);
+    return es_ok();
+}
+
+SESSION_SERVER(drowsy, .info = subscriber_info, .code_change = drowsy_code_change, .sent = drowsy_sent);
+ES_LISTENER(drowsy_listener, .server = &drowsy, LOOPBACK, .batches_output = true);
+
+SIMULATED_STORY(sent_is_called_although_a_callback_of_an_upgrade_has_sent_the_output, "")
+{
+    const struct client client = client_of(&drowsy_listener);
+    is_undone = false;
+    hold_begin(client, false);
+    move_begin(client.server);
+    expect_held_output(client, false);
+    EXPECT(got(flush));
 }
 
 SIMULATED_STORY(input_is_read_although_a_callback_of_an_upgrade_has_received_its_notification, "")

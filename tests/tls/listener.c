@@ -1,5 +1,6 @@
 /* listener.c - a listener whose connections are encrypted. */
 #include <engset/tls.h>
+#include <sys/mman.h>
 #include "../listener/client.h"
 #include "base/log.h"
 #include "certificates.h"
@@ -8,7 +9,18 @@
 
 ES_ATOMS(door);
 
-SESSION_SERVER(line_server, .framing = ES_PACKET_LINE);
+/* Writes a binary, and waits for ever after anything else. */
+static es_answer line_info(session *self, es_term message)
+{
+    (void)self;
+    if (es_is_bitstring(message))
+        es_connection_write(message);
+    else
+        es_sleep(ES_INFINITY);
+    return es_ok();
+}
+
+SESSION_SERVER(line_server, .framing = ES_PACKET_LINE, .info = line_info);
 ES_LISTENER(lines, .server = &line_server, LOOPBACK, .handshake_ms = ES_INFINITY, .linger_ms = ES_INFINITY,
             .batches_output = true,
             ES_LISTENER_TLS(.certificate_file = "server.pem", .key_file = "server.key"));
@@ -67,6 +79,28 @@ REAL_STORY(held_output_is_encrypted_and_sent_when_the_node_is_idle_and_after_a_k
         EXPECT_INT(es_tls_read_exactly(tls, text, 6, soon()), 6);
         EXPECT_TEXT(text, "<b><c>");
     }
+}
+
+REAL_STORY(held_output_is_encrypted_and_sent_before_a_callback_waits, 1, "")
+{
+    char text[4] = "";
+    es_tls *tls = connected("a\n");
+    EXPECT_INT(es_tls_read_exactly(tls, text, 2, soon()), 2);
+    EXPECT_INT(es_suspend(server), ES_OK);
+    es_send(server, "bc");
+    es_send(server, door);
+    EXPECT_INT(es_resume(server), ES_OK);
+    EXPECT_INT(es_tls_read_exactly(tls, text, 2, soon()), 2);
+    EXPECT_TEXT(text, "bc");
+    es_send_exit(server, es_am_kill);
+}
+
+REAL_STORY(a_read_does_not_touch_the_rest_of_a_large_buffer, 1, "")
+{
+    char *buffer = mmap(NULL, BIG, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    EXPECT_INT(mprotect(buffer, 64 << 10, PROT_READ | PROT_WRITE), 0);
+    EXPECT_INT(es_tls_read(connected("a\n"), buffer, BIG, soon()), 2);
+    EXPECT_INT(munmap(buffer, BIG), 0);
 }
 
 static _Atomic int hang_up_count;

@@ -3,6 +3,7 @@
 #include <time.h>
 #include "platform/clock.h"
 #include "platform/random.h"
+#include "proc/node/hooks.h"
 #include "proc/process/end_change.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
@@ -103,6 +104,8 @@ void es_hibernate(void)
     if (!self)
         return;
     int64_t before = self->mailbox.count;
+    if (self->has_wait_hook)
+        esi_before_wait_hook(self);
     while (!esi_signals_take(self, self->budget > 0 ? self->budget : 1) && !esi_process_is_doomed(self))
         esi_yield(self);
     if (esi_process_is_doomed(self))
