@@ -4,7 +4,6 @@
 #include "listener/buffer.h"
 
 #include <string.h>
-#include <sys/param.h>
 #include "base/pool.h"
 #include "proc/mailbox/block.h"
 #include "proc/process/memory.h"
@@ -17,6 +16,9 @@ enum {
     SMALL_CAPACITY = 1024 - sizeof(struct esi_message),
     POOLED_CAPACITY = ESI_POOL_LARGEST - sizeof(struct esi_message),
 };
+
+/* A short write often follows a long one, as the end of a chunked body does. It should not double the buffer. */
+enum { TRAILER_BYTES = 64 };
 
 static uint8_t *buffer_alloc(size_t capacity)
 {
@@ -52,7 +54,9 @@ static size_t buffer_capacity_for(size_t wanted)
 {
     if (wanted <= TINY_CAPACITY)
         return TINY_CAPACITY;
-    return wanted <= SMALL_CAPACITY ? SMALL_CAPACITY : MAX(wanted, (size_t)POOLED_CAPACITY);
+    if (wanted <= SMALL_CAPACITY)
+        return SMALL_CAPACITY;
+    return wanted <= POOLED_CAPACITY ? POOLED_CAPACITY : wanted + TRAILER_BYTES;
 }
 
 /* The free space is at least as large as the data, so each byte is copied twice on average. */
