@@ -22,10 +22,8 @@ es_err esi_http_check_input(es_http *r)
 
 int64_t esi_http_fill(es_http *r, int64_t deadline_ns)
 {
-    if (r->unread.size == 0 && r->start.unread_bytes != 0) {
-        esi_http_flush(r); /* the client may wait for that output */
+    if (r->unread.size == 0 && r->start.unread_bytes != 0)
         esi_http_command(r, es_lend(ES_TUPLE(read_, deadline_ns)));
-    }
     const es_err error = esi_http_check_input(r);
     return error == ES_OK ? (int64_t)r->unread.size : error;
 }

@@ -12,7 +12,9 @@
 #include "proc/process/handler.h"
 #include "proc/process/label.h"
 #include "proc/process/limit_kill.h"
+#include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
+#include "term/copy.h"
 
 bool esi_handlers_are_guarded(void)
 {
@@ -73,6 +75,11 @@ bool esi_handler_start(const void *route, const char *label, struct esi_transact
     return !esi_thread_gate_may_be_closed();
 }
 
+bool esi_pid_has_ended(es_pid pid)
+{
+    return esi_process_has_ended(pid.id);
+}
+
 bool esi_handler_is_zombie(es_pid pid)
 {
     struct esi_process *p = esi_process_slot(pid.id);
@@ -104,4 +111,28 @@ void esi_handler_raise_memory_limit(int64_t bytes)
     if (self->extra && self->extra->memory_limit_bytes && self->extra->memory_limit_bytes < INT64_MAX / 2)
         self->extra->memory_limit_bytes += (size_t)bytes;
     esi_leave();
+}
+
+/* The memory follows the bytes of the binary, which stay constant, and are too many to be copied into a message. */
+void *esi_handler_share(size_t size, es_term *handle)
+{
+    enum { HANDLE_BYTES = 2 * ESI_BIN_INLINE_MAX };
+    struct esi_process *self = esi_enter();
+    struct esi_shared *shared = esi_shared_new(HANDLE_BYTES + size);
+    if (!shared) {
+        esi_leave();
+        return NULL;
+    }
+    uint8_t *bytes = memset(esi_shared_bytes(shared), 0, HANDLE_BYTES);
+    esi_shared_cut(shared, HANDLE_BYTES);
+    esi_shared_seal(shared);
+    uint64_t words[ESI_SHARED_WORDS];
+    struct esi_offheap *chain = NULL;
+    const es_term binary = esi_shared_box(words, shared, bytes, (uint64_t)8 * HANDLE_BYTES, &chain);
+    const es_err error = esi_keep_begin(self, binary, handle);
+    esi_offheap_release(chain);
+    if (error == ES_OK)
+        esi_keep_finish(self, *handle);
+    esi_leave();
+    return error == ES_OK ? bytes + HANDLE_BYTES : NULL;
 }

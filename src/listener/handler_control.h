@@ -32,6 +32,17 @@ ES_API bool esi_handler_start(const void *route, const char *label,
 /* Raises the caller's limit. `bytes` may be negative. */
 ES_API void esi_handler_raise_memory_limit(int64_t bytes);
 
+/* Returns `size` bytes that two processes may write to, or NULL without memory. They are not zeroed, and count for no
+ * limit. `*handle` is a kept binary, and they live as long as it or any copy of it does, such as one in a message. So
+ * they neither leak nor dangle, whenever either process is killed. */
+ES_API void *esi_handler_share(size_t size, es_term *handle);
+
+/* Returns the memory of such a handle. */
+static inline void *esi_handler_shared(es_bin handle)
+{
+    return (void *)(uintptr_t)(handle.data + handle.size);
+}
+
 ES_API enum esi_late_state esi_handler_examine(es_pid pid);
 
 /* Kills a local process, also in an es_defer() function after its es_exit(). */
@@ -39,6 +50,9 @@ ES_API void esi_handler_kill(es_pid pid);
 
 /* The same, after its last unlock: proc/process/limit_kill.h. */
 ES_API void esi_handler_kill_by_limit(es_pid pid);
+
+/* Is that local process gone? Unlike es_is_alive(), it never waits, and takes only a few instructions. */
+ES_API bool esi_pid_has_ended(es_pid pid);
 
 /* Has it been killed without having returned yet? See proc/process/end_state.h. */
 ES_API bool esi_handler_is_zombie(es_pid pid);

@@ -445,7 +445,7 @@ es_err writes(es_pid listener, es_address *at, es_bin bytes, es_term term)
 
 static void answers(es_http *request)
 {
-    es_http_configure(request, .buffers_writes = true);
+    es_http_configure(request, .is_probe = true);
     if (es_http_try_write(request, "text") != ES_OK) {
         es_http_respond_websocket(request, &framer, 1);
         es_http_respond_events(request, &framer, ES_TUPLE(ok, 1));

@@ -97,21 +97,14 @@ static void poll_get(es_http *request)
 
 static void rows_get(es_http *request)
 {
-    es_http_configure(request, .buffers_writes = true);
+    static const char *const rows[] = {"a", "", "b"};
     if (es_http_try_begin(request, 200, NULL) != ES_OK)
         return;
     announce();
-    EXPECT(got(go));
-    if (es_http_try_write(request, "a") != ES_OK)
-        return;
-    if (es_http_try_write(request, "b") != ES_OK)
-        return;
-    EXPECT(got(go));
-    if (es_http_try_write(request, "") != ES_OK)
-        return;
-    if (es_http_try_write(request, "c") != ES_OK)
-        return;
-    EXPECT(got(go));
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        EXPECT(got(go));
+        EXPECT_INT(es_http_try_write(request, rows[i]), ES_OK);
+    }
 }
 
 static void sized_get(es_http *request)
@@ -358,9 +351,9 @@ SIMULATED_STORY(an_idle_connection_has_its_own_timeout, "")
 
 /* ---- streamed responses ---- */
 
-SIMULATED_STORY(buffered_writes_are_sent_by_an_empty_write_and_at_the_end, "")
+SIMULATED_STORY(each_write_of_a_slow_stream_is_a_chunk_unless_it_is_empty, "")
 {
-    static const char *const outputs[] = {"", "2\r\nab\r\n", "1\r\nc\r\n0\r\n\r\n"};
+    static const char *const outputs[] = {"1\r\na\r\n", "", "1\r\nb\r\n0\r\n\r\n"};
     site_start(&web);
     const int fd = ask(GET("/rows"));
     const es_pid handler = process_await();
