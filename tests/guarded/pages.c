@@ -1,5 +1,6 @@
 /* pages.c - large blocks pass their pages on while a thread needs them, and release them afterwards. */
 #include <engset.h>
+#include <pthread.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -64,6 +65,21 @@ REAL_STORY(an_idle_thread_releases_the_pages_and_the_blocks_stay_poisoned, 1, ""
 REAL_STORY(a_huge_block_releases_its_pages_immediately, 1, "")
 {
     EXPECT(!is_resident(use_block(HUGE_BYTES)));
+}
+
+static void *uses_block(void *unused)
+{
+    (void)unused;
+    return (void *)use_block(BYTES);
+}
+
+REAL_STORY(so_does_a_block_that_a_plain_thread_frees, 1, "")
+{
+    pthread_t thread;
+    void *block = NULL;
+    EXPECT_INT(pthread_create(&thread, NULL, uses_block, NULL), 0);
+    pthread_join(thread, &block);
+    EXPECT(!is_resident((uintptr_t)block));
 }
 
 REAL_STORY(a_burst_leaves_little_of_its_shadow, 1, "")

@@ -21,9 +21,9 @@ ES_SQL(shop, .address = "shop.db", .size = 1, .transaction_idle_ms = ES_INFINITY
 /* SQLite calls began() before it uses a page for the row. */
 #define INSERT "INSERT INTO t VALUES (began() + $1, zeroblob($2))"
 #define READ   "SELECT v FROM t WHERE id = began() + $1"
-#define COUNT                                                                             \
-    "WITH RECURSIVE n(x) AS (SELECT began() UNION ALL SELECT x + 1 FROM n WHERE x < $1) " \
-    "SELECT ended(max(x)) FROM n"
+#define COUNT                                                               \
+    "SELECT ended(CASE WHEN began() + $1 > 0 THEN (WITH RECURSIVE n(x) AS " \
+    "(SELECT 0 UNION ALL SELECT x + 1 FROM n WHERE x < $1) SELECT max(x) FROM n) END)"
 
 /* Of the last statement. */
 static _Atomic(bool) began_quickly, ended_quickly, exits_in_write;
