@@ -3,7 +3,7 @@
  * Data that the kernel has in memory are read at once. Where the kernel would have to wait for a disk,
  * another thread does the work. The functions read and write the whole number of bytes: they continue after
  * short reads and writes. Paths are bytes, as the system has them. Use engset/stream.h for pipes, sockets
- * and terminals.
+ * and terminals. On NFS and FUSE, opening a file may block the scheduler as a plain open(2) does.
  *
  * Functions that return a number or an es_err fail with ES_ENOTFOUND (no such file), ES_EEXIST, ES_ENOMEM,
  * ES_ECLOSED (the descriptor is not open), ES_EINVAL (also for a negative offset) or ES_EOS, with the cause

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <sys/param.h>
 #include "listener/handler_control.h"
+#include "proc/node/status.h"
 
 enum {
     WINDOW_NS = ESI_HTTP_NS_PER_MS,
@@ -33,7 +34,8 @@ static void bursts_drop_newest(struct esi_http_bursts *b)
 void esi_http_bursts_restart(struct esi_http_bursts *b)
 {
     bursts_drop_newest(b);
-    b->credit_bytes = CREDIT_BYTES;
+    b->credit_bytes =
+        esi_node_is_driven() ? 0 : CREDIT_BYTES; /* its connection cannot run beside the handler */
     b->end_ns = es_now_ns() + WINDOW_NS;
 }
 

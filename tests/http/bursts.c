@@ -235,6 +235,30 @@ SIMULATED_STORY(no_write_joins_a_burst_whose_connection_has_exited, "")
     EXPECT(got(ES_TUPLE(returned, (int)ES_ECLOSED)));
 }
 
+ES_HTTP(tight, .listener = {.address = "127.0.0.1:0", .max_total_queued_bytes = 1000},
+        .request_ms = REQUEST_MS, ES_ROUTES({"/", any_get}));
+
+/* The large write joins a burst, so the handler is not in a call when the listener closes its connection. */
+static void writes_until_closed(es_http *request)
+{
+    static const char large[60000];
+    es_err error = es_http_try_begin(request, 200, NULL);
+    while (error == ES_OK) {
+        error = row_write(request);
+        if (error == ES_OK)
+            error = es_http_try_write(request, es_bytes(large, sizeof large));
+        es_sleep(20);
+    }
+    es_send(test, ES_TUPLE(returned, (int)error));
+}
+
+SIMULATED_STORY(a_handler_cleans_up_when_its_client_reads_too_little, "")
+{
+    site_start(&tight);
+    ask_for(writes_until_closed);
+    EXPECT(got(ES_TUPLE(returned, (int)ES_ECLOSED)));
+}
+
 static int failing_allocation;
 
 static void writes_without_memory(es_http *request)

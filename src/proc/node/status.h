@@ -2,6 +2,7 @@
 #ifndef PROC_NODE_STATUS_H
 #define PROC_NODE_STATUS_H
 
+#include <engset/base.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -11,7 +12,7 @@ struct esi_pool;
 bool esi_node_is_up(void);
 
 bool esi_node_is_simulated(void);
-bool esi_node_is_driven(void); /* by a foreign loop, on a thread of the program */
+ES_API bool esi_node_is_driven(void); /* by a foreign loop, on a thread of the program */
 
 /* Simulated world: true when the first process has ended or the node stops. From then on the order does
  * not depend on the seed alone. */
