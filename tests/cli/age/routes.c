@@ -7,14 +7,20 @@ ES_ATOMS(ready, stop, only_consumer);
 
 /* ---- the heap ---- */
 
-static void *quarantine_fill(void *unused)
+static void blocks_free(int count, size_t size)
 {
-    enum { BLOCKS = 512, BLOCK_BYTES = 4096 }; /* twice the size of a quarantine */
-    for (int i = 0; i < BLOCKS; i++) {
-        void *volatile block = malloc(BLOCK_BYTES);
+    for (int i = 0; i < count; i++) {
+        void *volatile block = malloc(size);
         free(block);
     }
-    return NULL;
+}
+
+/* Small and large blocks have their own queues. Each gets more than it holds. */
+static void *quarantine_fill(void *unused)
+{
+    blocks_free(512, 4096);
+    blocks_free(3, 4 << 20);
+    return unused;
 }
 
 /* Threads take the 16 quarantines of the guarded build in turn. One that fills slowly looks like a leak. */
