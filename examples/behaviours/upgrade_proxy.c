@@ -4,7 +4,7 @@
  * to the new server. Open sessions finish in the old server, so no state needs to be converted. The proxy
  * then retires that server.
  *
- * `engset upgrade --proxy` does the same with a version that it loads: docs/how-to/upgrade.md. */
+ * `engset upgrade --proxy` does the same with a version that it loads: docs/upgrades/upgrade.md. */
 #include <engset.h>
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 # shop.yaml - a project of `engset new shop --template http` as a cluster of three nodes in Kubernetes.
-# docs/reference/deployment.md has the commands that make its secret. For entities, start from the template `entities`.
+# docs/operations/deploy.md has the commands that make its secret. For entities, start from the template `entities`.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -1,4 +1,4 @@
-/* broker.c - a message broker with two bugs that crash nothing. docs/how-to/find-trouble.md finds them.
+/* broker.c - a message broker with two bugs that crash nothing. docs/operations/doctor.md finds them.
  *
  * It runs until it is stopped. */
 #include <engset.h>

@@ -1,4 +1,4 @@
-/* proxy.h - the parts of a TCP proxy that stay the same in each step of docs/how-to/from-threads.md.
+/* proxy.h - the parts of a TCP proxy that stay the same in each step of docs/coming-from/threads.md.
  *
  *   PROGRAM PORT TARGET_PORT   passes connections from PORT (0: any free one) to TARGET_PORT, both on 127.0.0.1
  *

@@ -1,4 +1,4 @@
-/* mailbox.c - a ticket office, with mailboxes. docs/explanation/four-models.md compares it with the other three.
+/* mailbox.c - a ticket office, with mailboxes. docs/coming-from/models.md compares it with the other three.
  *
  * Three seats, and five customers. Each reserves a seat; the odd ones change their mind, and their seat is free
  * again. Who comes while all seats are reserved waits. */

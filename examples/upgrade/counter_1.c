@@ -1,4 +1,4 @@
-/* counter_1.c - a counter, and a client that keeps it busy. Version 1 of a module: docs/tutorial/13-upgrade.md. */
+/* counter_1.c - a counter, and a client that keeps it busy. Version 1 of a module: docs/tutorial/9-upgrade.md. */
 #include <engset.h>
 
 ES_ATOMS(add);

@@ -3,7 +3,7 @@
  * es_cooperate() lets a library wait without a thread. ES_BLOCKING leaves the call in the process, and gives
  * it a thread. es_blocking() moves the call to another thread, so that it can have a deadline. A process may
  * also make a blocking call directly: its scheduler then stands still until the watchdog gives it to another
- * thread (docs/how-to/blocking-calls.md). Files and name lookups have calls of their own: engset/file.h,
+ * thread (docs/threads/blocking.md). Files and name lookups have calls of their own: engset/file.h,
  * engset/resolve.h. */
 #ifndef ENGSET_BLOCKING_H
 #define ENGSET_BLOCKING_H
@@ -32,7 +32,7 @@ ES_BEGIN_DECLS
  *   ES_EOS        the kernel has refused mprotect(2)
  *   ES_ENOMEM
  *
- * Any thread, also before the node starts. See docs/how-to/blocking-calls.md. */
+ * Any thread, also before the node starts. See docs/threads/blocking.md. */
 ES_API ES_CHECKED es_err es_cooperate(const char *library);
 
 /* For ES_COOPERATE. `address` lies in the module. */
@@ -41,7 +41,7 @@ ES_API void esi_module_cooperate(const void *address);
 /* `ES_COOPERATE;` at file scope does the same for the program's own code: for all files of that executable or
  * shared object, from its loading on. A process that is killed in such a wait ends there, as in es_read().
  * The code must not keep the address of a thread-local variable across these calls. With -static it has no
- * effect, and the log says so. See docs/how-to/from-threads.md. */
+ * effect, and the log says so. See docs/coming-from/threads.md. */
 #define ES_COOPERATE                                                               \
     static void __attribute__((constructor(151), used)) esi_cooperate_object(void) \
     {                                                                              \

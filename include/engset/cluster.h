@@ -55,7 +55,7 @@ typedef struct es_join_options {
     /* The node rereads its cookie file every second, and before each handshake. After a change it uses both
      * cookies for incoming and outgoing connections for this time, and then drops the old one. Existing
      * connections stay open. At most a year. 0: ES_COOKIE_ROTATION_S in the environment, in seconds; without
-     * that the file is read only once. See docs/how-to/cluster.md. */
+     * that the file is read only once. See docs/clusters/cluster.md. */
     int64_t cookie_rotation_ms;
     /* With .insecure_cleartext, accepts a cookie that is easy to guess: one of fewer than 16 characters, or
      * one that Erlang has generated. For an Erlang cluster whose cookie you cannot change. */

@@ -20,7 +20,7 @@
  *
  * A message that is not allowed in a state, a message that is not handled, and a send whose result is ignored
  * do not compile. What the compiler cannot see is checked when the program runs: the process then exits with
- * {protocol, Contract, State, Expected, Got}. See docs/reference/compilers.md.
+ * {protocol, Contract, State, Expected, Got}. See docs/start/install.md.
  *
  * A file that is compiled with -DES_STRICT_CONTRACTS gets more errors: for a field that is not in the
  * handler's message, for a pointer instead of a number and the reverse, and for NULL as a callback. For that,

@@ -28,7 +28,7 @@ ES_API pthread_t es_pthread_self(void) __attribute__((noinline));
  *
  * A process begins with the mask of the thread that started the node. The threads and programs that it starts
  * inherit its mask, and raise() obeys it. Its worker thread still blocks each signal from outside until the
- * process unblocks it explicitly; see docs/reference/libc.md.
+ * process unblocks it explicitly; see docs/threads/libc.md.
  *
  * No mask blocks the signal with which the runtime terminates a process that does not return, nor the fault
  * signals (SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT): a blocked fault signal would terminate

@@ -6,7 +6,7 @@
  *
  * The values belong to the OS process, so they survive crashes, upgrades and the purge of a version. An
  * update is atomic, even if its process is killed. Any thread may update a metric, also before the node
- * starts; a signal handler may not. See docs/how-to/metrics.md. */
+ * starts; a signal handler may not. See docs/operations/logs.md. */
 #ifndef ENGSET_METRICS_H
 #define ENGSET_METRICS_H
 

@@ -43,7 +43,7 @@ ES_BEGIN_DECLS
  *   ES_EINVAL    `function` is NULL
  *   ES_ENOMEM
  *
- * Any thread, also before the node starts. See docs/reference/deployment.md.
+ * Any thread, also before the node starts. See docs/operations/deploy.md.
  * Source: psx_syscall(3) of libcap. */
 ES_API ES_CHECKED es_err es_in_all_threads(int (*function)(void *argument), void *argument);
 

@@ -16,11 +16,11 @@
  *
  * With .nodes = ES_ELASTIC there is no list. Each node that starts the service is a *member*, and the lease
  * is a row in PostgreSQL. The copy stays where it runs until that node is drained, stops or fails. See
- * docs/how-to/elastic.md.
+ * docs/clusters/services.md.
  *
  * If the copy exits by itself or cannot start, the service's process releases the lease and exits with that
  * reason. To restart a server in place, make a supervisor the copy. A node that was paused may run its copy
- * briefly at the same time as the next holder: see es_service_number() and docs/how-to/failover.md.
+ * briefly at the same time as the next holder: see es_service_number() and docs/clusters/services.md.
  *
  * Source: OTP's distributed applications; leases (Gray and Cheriton, 1989). C only. */
 #ifndef ENGSET_SERVICE_H

@@ -5,7 +5,7 @@
  * another library is an error too. With _FORTIFY_SOURCE libc has many functions whose result must be used,
  * and even `(void)write(...)` causes the warning. In that case -Wunused-result stays as the program has it,
  * usually a warning, and is an error only for es_new() and for the functions of a contract or an interface.
- * docs/reference/compilers.md says which compiler refuses which mistake.
+ * docs/start/install.md says which compiler refuses which mistake.
  *
  * If a file cannot have these errors, define ES_NO_STRICT before the include, or with -DES_NO_STRICT. To
  * change a single one back, write after the include: #pragma GCC diagnostic warning "-Wunused-result". With

@@ -1,5 +1,5 @@
 /* entity/extra.h - what is stored beside an entity's row: its alarm, its outbox and its deduplication records.
- * The format is in docs/reference/stored-state.md. It has no clock and sends nothing. Process only.
+ * The format is in docs/clusters/stores.md. It has no clock and sends nothing. Process only.
  *
  * An entity is named by {Service, Key}, where Service is a binary. Numbers of messages are ordered by es_compare().
  *

@@ -1,5 +1,5 @@
 /* entity/key.h - the encoding of an entity's key, and its shard. Stored rows depend on both, so they never
- * change: docs/reference/stored-state.md. Any thread. */
+ * change: docs/clusters/stores.md. Any thread. */
 #ifndef ENTITY_KEY_H
 #define ENTITY_KEY_H
 

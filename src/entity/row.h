@@ -1,5 +1,5 @@
 /* entity/row.h - the stored form of a state: its fields by their names, and a version number. The format is in
- * docs/reference/stored-state.md. Errors have a detail. Process only. */
+ * docs/clusters/stores.md. Errors have a detail. Process only. */
 #ifndef ENTITY_ROW_H
 #define ENTITY_ROW_H
 

@@ -6,7 +6,7 @@
 
 enum { ESI_STATUS_NODES_MAX = 128, ESI_STATUS_EVICTIONS_MAX = 8, ESI_STATUS_TEXT_BYTES = 640 };
 
-/* docs/reference/observe.md explains the fields. */
+/* docs/operations/commands.md explains the fields. */
 struct esi_service_report {
     const char *name;
     es_pid pid;

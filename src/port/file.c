@@ -357,7 +357,7 @@ static int64_t read_file(struct esi_process *self, const char *call, int fd, cha
 }
 
 /* ext4 and other file systems cannot report that a write would block. A write to the page cache seldom
- * blocks, and costs less than half as much as one in another thread (docs/decisions/0007-io-uring.md). If the
+ * blocks, and costs less than half as much as one in another thread (src/port/README.md). If the
  * write blocks because too much of the cache is unwritten, the watchdog gives the scheduler to another
  * thread. */
 static bool writes_to_cache(int fd)

@@ -1,4 +1,4 @@
-/* sql/metrics.h - the series of one database. docs/reference/observe.md lists them. */
+/* sql/metrics.h - the series of one database. docs/operations/commands.md lists them. */
 #ifndef SQL_METRICS_H
 #define SQL_METRICS_H
 

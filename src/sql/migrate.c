@@ -1,4 +1,4 @@
-/* migrate.c - keeps the tables engset_migrations and engset_migration_starts, as docs/reference/sql.md describes.
+/* migrate.c - keeps the tables engset_migrations and engset_migration_starts, as docs/web/sql.md describes.
  *
  * A migration is due if the first table has no row with its number. The row is written in the migration's transaction,
  * under a lock that all nodes take. The first check needs no lock, and no privilege but to read the table. The second

@@ -1,5 +1,5 @@
 /* stores/common.h - what the libraries of both stores share. Their schemas are in
- * docs/reference/stored-state.md. */
+ * docs/clusters/stores.md. */
 #ifndef STORES_COMMON_H
 #define STORES_COMMON_H
 
@@ -20,8 +20,7 @@ enum {
 #define STORE_NOT_MIGRATED "the service no longer has format 2"
 
 /* The restore of a dump of format 1 leaves that table as it is. Its messages must not be sent again. */
-#define STORE_HAS_LEFTOVERS \
-    "the service has format 1, but rows in engset_extras: see docs/how-to/operate-stores.md"
+#define STORE_HAS_LEFTOVERS "the service has format 1, but rows in engset_extras: see docs/clusters/stores.md"
 
 static inline long long store_new_id(void)
 {

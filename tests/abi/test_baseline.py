@@ -15,7 +15,7 @@ import runner
 BUILD = pathlib.Path(sys.argv[1])
 HEADERS = interface.ROOT / 'include'
 
-# The structs without reserved bytes: docs/decisions/0022-structs-have-reserved-bytes.md.
+# The structs without reserved bytes: CONTRIBUTING.md.
 VALUES = '''es_address es_answer es_args es_atom es_bin es_child es_event es_event_which es_literal es_mutex es_name es_pid es_port
     es_queue es_ref es_request es_response es_shared_bin es_started es_step es_task es_term esi_argument esi_bind_type esi_cell
     esi_wanted'''

@@ -1,4 +1,4 @@
-/* routes_libraries.c - routes that use shared libraries as docs/how-to/libraries.md says, for test_routes.py.
+/* routes_libraries.c - routes that use shared libraries as docs/crashes/libraries.md says, for test_routes.py.
  *
  * With ?forever a route repeats its work until the time limit terminates it. */
 #define PCRE2_CODE_UNIT_WIDTH 8

@@ -247,7 +247,7 @@ class Image(Containers):
 
     @unittest.skipUnless(all(map(shutil.which, ['openssl', 'ip', 'nsenter', 'curl'])), 'it needs openssl, ip, nsenter and curl')
     def test_the_three_nodes_of_the_stateful_set_connect(self):
-        manifest, page = ((SOURCE / name).read_text() for name in ('examples/deploy/shop.yaml', 'docs/reference/deployment.md'))
+        manifest, page = ((SOURCE / name).read_text() for name in ('examples/deploy/shop.yaml', 'docs/operations/deploy.md'))
         pods = {f'shop-{i}': f'10.0.0.{i + 2}' for i in range(int(re.search(r'replicas: (\d+)', manifest)[1]))}
         bridge = self.make_network(UNSHARE, 'ip link add pods type bridge; ip address add 10.0.0.1/24 dev pods; ip link set pods up')
         networks = {pod: self.make_pod_network(bridge, pod, address) for pod, address in pods.items()}

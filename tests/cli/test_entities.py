@@ -35,7 +35,7 @@ from ports import is_listening, reserve_port
 from waiting import soon
 
 setUpModule = test_new.setUpModule
-PAGE = test_deploy.SOURCE / 'docs/how-to/deploy.md'
+PAGE = test_deploy.SOURCE / 'docs/operations/deploy.md'
 SEEDS = max(2, 200 // int(os.environ.get('ES_ROUNDS_DIVISOR', '100')))
 LEASE_S = 5  # the default, which the manifests keep
 TEA = '{"item": "tea", "cents": 300}'

@@ -33,7 +33,7 @@ from ports import is_listening, reserve_port
 from waiting import soon
 
 setUpModule = test_new.setUpModule
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/how-to/web-service.md'
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/web/project.md'
 ITEMS_OF_0_3 = pathlib.Path(__file__).resolve().parents[1] / 'released/0.3/stored/items.sql'
 LIBRARIES = ['jansson', 'sqlite3', 'libpq']
 if not os.path.exists('/usr/share/llhttp/llhttp.c'):  # the sources, which are compiled in place of the library

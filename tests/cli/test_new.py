@@ -173,7 +173,7 @@ class Server(Installed):
 
     @unittest.skipUnless(shutil.which('erl'), 'needs Erlang')
     def test_erlang_calls_the_project_as_in_the_tutorial(self):
-        page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/tutorial/11-cluster.md').read_text()
+        page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/tutorial/8-new-project.md').read_text()
         calls, results = zip(*re.findall(r'^\(e1\S+> (.*)\.\n(.*)', page.replace('shop@', 'web_shop@'), re.M))
         self.start('epmd -address 127.0.0.1', lambda _: self.attempt('epmd -names').returncode == 0)
         self.make_project('web-shop')

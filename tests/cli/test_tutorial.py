@@ -42,7 +42,7 @@ class Page:
 
 README = Page('README.md')
 TUTORIAL = {number: Page(f'docs/tutorial/{number}-*.md') for number in (1, 9, 11, 12, 13, 14)}
-RECIPES = Page('docs/how-to/web-recipes.md')
+RECIPES = Page('docs/web/project.md')
 
 
 def pattern_of(block):

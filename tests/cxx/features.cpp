@@ -1,4 +1,4 @@
-/* features.cpp - what the macros do only in C++, and what docs/how-to/cxx.md promises. It is C++20. */
+/* features.cpp - what the macros do only in C++, and what docs/crashes/cxx.md promises. It is C++20. */
 #include <engset.h>
 #include <cstdio>
 #include <stdexcept>

@@ -36,7 +36,7 @@ def main() -> None:
             os_process.run(*cc, source, *flags, library, '-lstdc++', '-lm', '-o', f'{folder}/program', timeout=600)
             return os_process.run(f'{folder}/program', cwd=folder, timeout=600).stdout
 
-        page = (root / 'docs/how-to/cxx.md').read_text()
+        page = (root / 'docs/crashes/cxx.md').read_text()
         code, expected = re.findall(r'```cpp\n(.*?)```.*?```text\n(.*?)```', page, re.S)[0]
         example = pathlib.Path(folder, 'words.cpp')
         example.write_text(code)

@@ -127,7 +127,7 @@ def shared(library: str) -> list[str]:
 
 def fates_in_the_manual() -> dict[str, str]:
     """Bug -> its fate. Each row of the table has bugs."""
-    table = re.search(r'^\| bug \| effect \|\n\|[-|]+\|\n(.*?)\n\n', (ROOT / 'docs/explanation/containment.md').read_text(),
+    table = re.search(r'^\| bug \| effect \|\n\|[-|]+\|\n(.*?)\n\n', (ROOT / 'docs/crashes/containment.md').read_text(),
                       re.S | re.M)
     assert table, 'containment.md has no table of bugs'
     fates = {}

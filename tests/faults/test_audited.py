@@ -66,7 +66,7 @@ class Audited(unittest.TestCase):
     def test_each_soname_has_an_audit_and_is_in_the_manual(self):
         sonames = re.findall(r'"(lib\S+\.so\.\d+)"', (faults.ROOT / 'src/proc/fault/audited.c').read_text())
         audits = ' '.join(path.read_text().split('*/')[0] for path in (faults.HERE / 'audit').glob('*.c'))
-        section = (faults.ROOT / 'docs/explanation/containment.md').read_text().split('## Audited libraries')[1].split('\n## ')[0]
+        section = (faults.ROOT / 'docs/crashes/containment.md').read_text().split('## Audited libraries')[1].split('\n## ')[0]
         for text in audits, section:
             self.assertCountEqual(re.findall(r'lib\w+\.so\.\d+', text), sonames)
 

@@ -34,7 +34,7 @@ def test_variants(build):
 def test_system_calls(build):
     """A system call that the manual does not list kills the program."""
     kill_process = 0x80000000
-    page = (faults.HERE.parents[1] / 'docs/reference/surroundings.md').read_text()
+    page = (faults.HERE.parents[1] / 'docs/start/install.md').read_text()
     listed = set(re.findall(r'`(\w+)`', page.partition('\n## System calls')[2].partition('\n## ')[0]))
     known = seccomp.numbers()
     install = seccomp.install(seccomp.filter_of(seccomp.ALLOW, [known[call] for call in listed if call in known], kill_process))

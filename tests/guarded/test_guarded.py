@@ -30,7 +30,7 @@ def limit(kind, gib):
 
 def compile_with_library_alone(build):
     """Runs the command of the page."""
-    page = (faults.ROOT / 'docs/how-to/guarded.md').read_text()
+    page = (faults.ROOT / 'docs/crashes/guarded.md').read_text()
     arguments = re.search(r'## The library alone\n.*?\ncc (.*?)\n', page, re.S)[1]
     subprocess.run(f'{build.compiler} {arguments} -Wl,-rpath,{top}/src', shell=True, check=True, cwd=build.folder,
                    env=os.environ | {'PKG_CONFIG_PATH': f'{top}/meson-uninstalled'})

@@ -1,4 +1,4 @@
-"""test_libraries.py BUILD COMPILER - does what docs/how-to/libraries.md says, with the library in parse/.
+"""test_libraries.py BUILD COMPILER - does what docs/crashes/libraries.md says, with the library in parse/.
 
 The commands and the code are taken from the page.
 """
@@ -17,7 +17,7 @@ import os_process
 import runner
 
 BUILD, COMPILER = pathlib.Path(sys.argv.pop(1)).resolve(), sys.argv.pop(1)
-PAGE = (faults.ROOT / 'docs/how-to/libraries.md').read_text()
+PAGE = (faults.ROOT / 'docs/crashes/libraries.md').read_text()
 MAIN, SCRIPT, OUTPUT, CONTAIN, HOOK = re.findall(r'^```\w[^\n]*\n(.*?)^```', PAGE, re.S | re.M)
 SYSTEMS = {name: (static, shared) for name, static, shared in re.findall(r'^\| (\w+) \| `(.*)` \| `(.*)` \|$', PAGE, re.M)}
 LINK = SCRIPT.splitlines()[-1]

@@ -70,7 +70,7 @@ class CommandLine(Case):
             text = self.engset(name, '--help')
             self.assertTrue(text.startswith(f'Example: engset {name} '), text)
             self.assertLessEqual(max(map(len, text.splitlines())), 80, text)
-            self.assertIn(f'| `{name} NODE', (ROOT / 'docs/reference/observe.md').read_text())
+            self.assertIn(f'| `{name} NODE', (ROOT / 'docs/operations/commands.md').read_text())
 
     def test_misuse_is_refused_with_its_cause(self):
         self.start(TROUBLED)
@@ -239,7 +239,7 @@ class Metrics(Case):
         values = {sample.name: sample.value for sample in many}
         self.assertEqual((values['engset_longest_mailbox_messages'], values['engset_processes']), (42, self.json('ps')['total']))
         self.assertEqual([metric['name'] for metric in self.json('metrics')['metrics']], list(values))
-        described = (ROOT / 'docs/reference/observe.md').read_text().partition('## Metrics')[2].partition('### Metrics of services')[0]
+        described = (ROOT / 'docs/operations/commands.md').read_text().partition('## Metrics')[2].partition('### Metrics of services')[0]
         of_limits = {'engset_cgroup_memory_bytes', 'engset_cgroup_memory_max_bytes', 'engset_cpu_quota_cores'}  # test_confined.py
         of_tls = {'engset_certificate_expiry_timestamp_seconds'}  # test_expiry.py
         self.assertEqual(set(re.findall(r'`(engset_\w+)', described)), set(values) | of_limits | of_tls)

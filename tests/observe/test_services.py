@@ -11,7 +11,7 @@ import lease
 from release_cluster import LISTED, Cluster
 from release_node import PATIENCE_S, main
 
-REFERENCE = TESTS.parent / 'docs/reference/observe.md'
+REFERENCE = TESTS.parent / 'docs/operations/commands.md'
 
 
 class Services(Cluster):

@@ -1,5 +1,5 @@
 #!/bin/sh
-# tests/package/installed.sh DEB... - the Debian packages alone are enough for the README's program and tutorial 13.
+# tests/package/installed.sh DEB... - the Debian packages alone are enough for the README's program and tutorial 9.
 #
 # It installs them with sudo, with only what they depend on: run it on a bare Debian that you can throw away. It reads
 # nothing from the source tree. The program, the commands and the examples come from the installed manual.
@@ -64,8 +64,8 @@ prints 'Setting up libengset-dev' \
 
 "$scripts/readme.sh" $manual/README.md
 
-block c docs/tutorial/5-links.md >hello.c
-block text docs/tutorial/5-links.md >expected
+block c docs/tutorial/4-links.md >hello.c
+block text docs/tutorial/4-links.md >expected
 # Each library, shared and static, has what it needs to be linked.
 for library in engset-tls engset-http engset-fetch engset-sqlite engset-postgres engset-sql engset-preempt engset-guarded '--static engset'; do
     # shellcheck disable=SC2046,SC2086
@@ -82,7 +82,7 @@ done
 export ERL_EPMD_PORT HOME="$work"
 cp -r $manual/examples/upgrade .
 cd upgrade
-start "$(block sh docs/tutorial/13-upgrade.md)"
+start "$(block sh docs/tutorial/9-upgrade.md)"
 logs 'version 1 has counted to'
 prints 'dry run: 3 processes can change from 1 to 2' engset upgrade counter 2 --dry-run
 prints 'version 2 runs, on trial' engset upgrade counter 2
@@ -97,4 +97,4 @@ wait "$node" || fail "the node should end with status 0: $(cat "$work/log")"
 start 'engset run release --name counter'
 logs 'counter starts in version 2'
 prints 'refused: a supervisor would have given up' engset status counter
-echo 'tutorial 13 runs'
+echo 'tutorial 9 runs'

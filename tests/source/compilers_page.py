@@ -1,4 +1,4 @@
-"""compilers_page.py - reads the table of docs/reference/compilers.md: what a compiler says of a kind of mistake."""
+"""compilers_page.py - reads the table of docs/start/install.md: what a compiler says of a kind of mistake."""
 from __future__ import annotations
 
 from dataclasses import dataclass
@@ -7,7 +7,7 @@ import re
 
 import compilers
 
-PAGE = 'docs/reference/compilers.md'
+PAGE = 'docs/start/install.md'
 LTO = '-O2 -flto'
 # The flags for which the page makes a statement.
 FLAGS = {'gcc': ('-O0', '-O2', f'-O2 {compilers.FORTIFIED}', LTO, f'{LTO} -ffat-lto-objects'),

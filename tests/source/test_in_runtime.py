@@ -1,6 +1,6 @@
 """test_in_runtime.py - what others see is changed only while `in_runtime` says so.
 
-docs/decisions/0001-in-runtime-decides-not-a-section.md: a fault ends its process alone, and a kill leaves it where it is, when
+src/proc/README.md: a fault ends its process alone, and a kill leaves it where it is, when
 the worker's `in_runtime` is 0 and the place is code of the user or of the library. There is no section of code that could tell more, so
 the decision stands on a promise: between a public function's first instruction and esi_enter(), and behind esi_leave(), nothing of the
 runtime is half done. This reads the built library (x86-64) and follows the flag from each exported function through all that it calls.

@@ -13,7 +13,7 @@ import source_tree
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
 import os_process
 
-PAGE = 'docs/reference/libc.md'
+PAGE = 'docs/threads/libc.md'
 HEAD = '| functions | scopes and replacements, from the caller to libc |\n|---|---|\n'
 
 

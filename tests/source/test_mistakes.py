@@ -3,7 +3,7 @@
 The programs are tests/compile/contract/*.c and tests/compile/ownership/*.c; compilers.py chooses the compilers. Each
 program opens with lines of these forms:
 
-    // row: WORDS: REGEX          the row of docs/reference/compilers.md that begins with WORDS says whether there is an
+    // row: WORDS: REGEX          the row of docs/start/install.md that begins with WORDS says whether there is an
                                   error, a warning or nothing. REGEX is in the report
     // gcc -Wall: REGEX           with these flags there is such an error or warning
     // gcc -O2: warning: REGEX    there is such a warning, and the program compiles

@@ -20,7 +20,7 @@ def found_in(files: list[pathlib.Path], pattern: str) -> set[str]:
 
 
 def faults_of_test_folders(root: pathlib.Path) -> list[str]:
-    page = 'docs/explanation/testing.md'
+    page = 'tests/README.md'
     section = (root / page).read_text().split('## The test directories')[1].split('\n## ')[0]
     first_cells = ' '.join(re.findall(r'^\|([^|]*)\|', section, re.M))
     listed = set(re.findall(r'`(?:tests/)?([\w/-]+)`', first_cells))

@@ -17,7 +17,7 @@ from waiting import soon
 
 UNTAPPED, SANITIZER = sys.argv.pop(1), sys.argv.pop(1)
 VALUE_BYTES, MIB = 64, 1 << 20
-MEMORY_MULTIPLE = 8  # docs/reference/sql.md states it
+MEMORY_MULTIPLE = 8  # docs/web/sql.md states it
 TOO_LARGE = 'the rows have more than {} bytes: add a LIMIT, or raise .result_bytes_max'
 ENDLESS = '(SELECT generate_series(1, 1e15::bigint)) AS endless'
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """system_calls.py [--each] PROGRAM PAGE - the runtime needs no other system calls than the documentation says.
 
-PAGE is docs/reference/surroundings.md. Its table of system calls that must be allowed is read, all others are refused by
+PAGE is docs/start/install.md. Its table of system calls that must be allowed is read, all others are refused by
 a seccomp filter, first with EPERM, as Docker and systemd do, then with ENOSYS, as an old kernel does. PROGRAM
 (facilities.c) must then find that everything works.
 

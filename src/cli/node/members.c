@@ -1,6 +1,6 @@
 /* members.c - finds the nodes that run an application, and asks for their versions.
  *
- * docs/reference/release-folder.md has the remote calls. */
+ * docs/upgrades/release-directory.md has the remote calls. */
 #include "cli/node/members.h"
 
 #include <engset.h>

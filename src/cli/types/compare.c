@@ -1,4 +1,4 @@
-/* compare.c - walks two types side by side, up to the first harmful difference. docs/reference/layout-check.md
+/* compare.c - walks two types side by side, up to the first harmful difference. docs/upgrades/upgrade.md
  * has the rules. Each function that returns false has printed the difference. */
 #include "cli/types/compare.h"
 

@@ -83,9 +83,10 @@ static es_err elastic_on_loaded(struct esi_elastic *e, int64_t timeline, es_term
     for (es_term row; error == ES_OK && es_get_cons(rows, &row, &rows);)
         error = elastic_read_row(e, loaded, row);
     if (error == ES_OK && loaded->map.shard_count != shard_count)
-        error = es_fail(ES_EINVAL,
-                        "its members have %d shards, not %d: set .shards = %d, or see docs/how-to/elastic.md",
-                        loaded->map.shard_count, shard_count, loaded->map.shard_count);
+        error =
+            es_fail(ES_EINVAL,
+                    "its members have %d shards, not %d: set .shards = %d, or see docs/clusters/services.md",
+                    loaded->map.shard_count, shard_count, loaded->map.shard_count);
     if (error == ES_OK)
         esi_membership_on_loaded(&e->rules, timeline, &loaded->map, loaded->seats, now_ns);
     es_free(loaded);

@@ -114,7 +114,7 @@ static void problem_describe(const struct esi_elastic *e, enum problem problem, 
     case OTHER_MODE:
         snprintf(text, size,
                  "%.100s runs it without nodes = elastic, so no new member takes shards. Stop that node, or "
-                 "give all nodes the same mode: see docs/how-to/elastic.md",
+                 "give all nodes the same mode: see docs/clusters/services.md",
                  es_atom_text(e->other_mode.node));
         break;
     case OTHER_SHARDS:

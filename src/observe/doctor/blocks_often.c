@@ -1,5 +1,5 @@
 /* blocks_often.c - makes a finding of each place at which the watchdog has often taken a scheduler away.
- * docs/reference/doctor.md states the rule `blocking` for users. */
+ * docs/operations/doctor.md states the rule `blocking` for users. */
 #include "observe/doctor/blocks_often.h"
 
 #include <inttypes.h>

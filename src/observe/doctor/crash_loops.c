@@ -1,5 +1,5 @@
 /* crash_loops.c - groups the last crashes and restarts of the node, and reports the groups that are loops.
- * docs/reference/doctor.md states the rule `crash_loop` for users. */
+ * docs/operations/doctor.md states the rule `crash_loop` for users. */
 #include "observe/doctor/crash_loops.h"
 
 #include <inttypes.h>

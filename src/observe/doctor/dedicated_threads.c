@@ -1,5 +1,5 @@
 /* dedicated_threads.c - groups the dedicated threads by reason and by the function of their process.
- * docs/reference/doctor.md states this part of the rule `limit` for users. */
+ * docs/operations/doctor.md states this part of the rule `limit` for users. */
 #include "observe/doctor/dedicated_threads.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* diagnose.c - the rules of `engset doctor`. docs/reference/doctor.md states them for users. */
+/* diagnose.c - the rules of `engset doctor`. docs/operations/doctor.md states them for users. */
 #include "observe/doctor/diagnose.h"
 
 #include <sys/param.h>

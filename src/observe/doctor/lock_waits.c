@@ -1,5 +1,5 @@
 /* lock_waits.c - makes one finding for each dead lock, and one of the waiters that the watchdog has found for
- * each ended process. docs/reference/doctor.md states the rule `lock` for users. */
+ * each ended process. docs/operations/doctor.md states the rule `lock` for users. */
 #include "observe/doctor/lock_waits.h"
 
 #include <stdlib.h>

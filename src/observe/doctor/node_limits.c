@@ -1,5 +1,5 @@
 /* node_limits.c - compares what the node uses with the limits of the runtime and of the kernel.
- * docs/reference/doctor.md states the rule `limit` for users. */
+ * docs/operations/doctor.md states the rule `limit` for users. */
 #include "observe/doctor/node_limits.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* service_health.c - reports all that is wrong with a service as one finding.
- * docs/reference/doctor.md states the rule `service` for users. */
+ * docs/operations/doctor.md states the rule `service` for users. */
 #include "observe/doctor/service_health.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* stranded.c - reports all stranded processes as one finding. Each is still the current one of its thread.
- * docs/reference/doctor.md states the rule `stranded` for users. */
+ * docs/operations/doctor.md states the rule `stranded` for users. */
 #include "observe/doctor/stranded.h"
 
 #include "inspect/running.h"

@@ -70,7 +70,7 @@ void esi_contain_hint_append(struct esi_text *text, uintptr_t pc)
     if (esi_module_is_audited(module)) {
         esi_text_str(
             text, "; hint: that library is audited, but only a NULL pointer outside its locks is contained: "
-                  "see docs/explanation/containment.md");
+                  "see docs/crashes/containment.md");
         return;
     }
     if (module_shows_state(module)) {

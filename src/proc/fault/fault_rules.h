@@ -1,7 +1,7 @@
 /* proc/fault/fault_rules.h - decides whether a fault ends only its process, or the node.
  *
  * This file only decides: it uses no signals, threads or memory. fault.c gathers the facts and carries out
- * the decision. The rules are those of docs/explanation/containment.md, in their order; the first that
+ * the decision. The rules are those of docs/crashes/containment.md, in their order; the first that
  * applies decides. */
 #ifndef PROC_FAULT_FAULT_RULES_H
 #define PROC_FAULT_FAULT_RULES_H

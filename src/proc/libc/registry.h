@@ -1,5 +1,5 @@
 /* proc/libc/registry.h - knows each function of libc that Engset replaces, its replacements, their order, and the
- * modules that get them. docs/explanation/libc-boundary.md has the rules, and docs/reference/libc.md
+ * modules that get them. docs/threads/libc.md has the rules, and docs/threads/libc.md
  * a table that is generated from this registry.
  *
  * A layer is a list of replacements with one purpose and one scope. A module's slot gets the replacement of the

@@ -1,4 +1,4 @@
-/* upgrade/command/request.h - the map in which a command is sent to a node. docs/reference/release-folder.md
+/* upgrade/command/request.h - the map in which a command is sent to a node. docs/upgrades/release-directory.md
  * has the messages. */
 #ifndef UPGRADE_COMMAND_REQUEST_H
 #define UPGRADE_COMMAND_REQUEST_H

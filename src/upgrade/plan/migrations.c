@@ -7,7 +7,7 @@
 #include "upgrade/load/objects.h"
 #include "upgrade/release/databases.h"
 
-/* Returns the checksum that docs/reference/sql.md describes, for the text that this kind of database runs. */
+/* Returns the checksum that docs/web/sql.md describes, for the text that this kind of database runs. */
 static int64_t migration_checksum(const es_sql_migration *migration, bool is_postgres)
 {
     const char *own = is_postgres ? migration->postgres : migration->sqlite;

@@ -1,5 +1,5 @@
 /* upgrade/release/attempts.h - the counts that a node keeps for its versions across resets, and their text form.
- * docs/reference/release-folder.md has the format. No function here uses a file. */
+ * docs/upgrades/release-directory.md has the format. No function here uses a file. */
 #ifndef UPGRADE_RELEASE_ATTEMPTS_H
 #define UPGRADE_RELEASE_ATTEMPTS_H
 

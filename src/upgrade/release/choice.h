@@ -1,4 +1,4 @@
-/* upgrade/release/choice.h - chooses the version in which a node starts. docs/reference/release-folder.md lists the same
+/* upgrade/release/choice.h - chooses the version in which a node starts. docs/upgrades/release-directory.md lists the same
  * order for users. The function reads no file and no clock, and changes nothing. */
 #ifndef UPGRADE_RELEASE_CHOICE_H
 #define UPGRADE_RELEASE_CHOICE_H

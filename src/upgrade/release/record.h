@@ -1,5 +1,5 @@
 /* upgrade/release/record.h - the record of a node's good and refused versions, and its text form.
- * docs/reference/release-folder.md has the format. No function here uses a file. */
+ * docs/upgrades/release-directory.md has the format. No function here uses a file. */
 #ifndef UPGRADE_RELEASE_RECORD_H
 #define UPGRADE_RELEASE_RECORD_H
 

@@ -46,7 +46,7 @@ enum esi_trial_event {
     ESI_TRIAL_EVENTS
 };
 
-/* The rules that a version can break. docs/explanation/upgrade.md has their thresholds. */
+/* The rules that a version can break. docs/upgrades/trial.md has their thresholds. */
 enum esi_trial_rule {
     ESI_TRIAL_RULE_NONE,
     ESI_TRIAL_RULE_CRASHES,

@@ -1,5 +1,5 @@
 /* upgrade/trial/trial_file.h - the file `trial`, by which a start notices that it leaves a version on trial.
- * docs/reference/release-folder.md has the format. A simulated world has no such file.
+ * docs/upgrades/release-directory.md has the format. A simulated world has no such file.
  * Call from: the release handler, and before it the process that opens the release. */
 #ifndef UPGRADE_TRIAL_TRIAL_FILE_H
 #define UPGRADE_TRIAL_TRIAL_FILE_H

@@ -77,7 +77,7 @@ TEST(test_a_second_new_server_does_not_shorten_the_wait_for_the_longest_lease)
     assert_int_equal(member_of(A)->map.timeline, 4);
 }
 
-/* As docs/how-to/elastic.md changes the number of shards. The row's fence and the seats remain. */
+/* As docs/clusters/services.md changes the number of shards. The row's fence and the seats remain. */
 TEST(test_a_deleted_map_is_replaced_by_one_with_another_number_of_shards)
 {
     world_form(2, 4);

@@ -1,4 +1,4 @@
-%% beam_child_test.erl - the promises of docs/how-to/beam.md. beam_hosts.py gives each case the VM that it needs.
+%% beam_child_test.erl - the promises of docs/clusters/beam.md. beam_hosts.py gives each case the VM that it needs.
 %%
 %%     erl ... -run beam_child_test main PROGRAM CASE...        PROGRAM is beam_node.c
 -module(beam_child_test).

@@ -1,4 +1,4 @@
-/* limits.c - proves the limits of docs/explanation/security.md: what a caller gets before it has proved the
+/* limits.c - proves the limits of docs/crashes/security.md: what a caller gets before it has proved the
  * cookie, and what a node gets afterwards. */
 #include "../signal_capture.h"
 #include "cluster/security/encryption.h"

@@ -110,7 +110,7 @@ class Members(Cluster):
 
     def change_mode(self, offset):
         """Runs the commands of the manual."""
-        section = (ROOT / 'docs/how-to/elastic.md').read_text().split('\n## Change the mode\n')[1]
+        section = (ROOT / 'docs/clusters/services.md').read_text().split('\n## Change the mode\n')[1]
         env = {**self.env, 'DATABASE': self.database.uri, 'SERVICE': 'lists', 'OFFSET': str(offset),
                'PATH': f'{self.database.programs}:{self.env["PATH"]}'}
         os_process.output('sh', '-euc', re.search(r'```sh\n(.*?)```', section, re.S)[1], cwd=self.home, env=env)

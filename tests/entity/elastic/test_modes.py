@@ -86,7 +86,7 @@ class FromSqlite(Members):
         self.start_database()
         self.join('a')
         self.leave('a')
-        shutil.copy(ROOT / 'docs/how-to/format-2.sql', self.home)
+        shutil.copy(ROOT / 'docs/clusters/format-2.sql', self.home)
         self.follow('Create the objects of format 2')
         self.follow('Move from SQLite to PostgreSQL')
         self.assertEqual(self.database.ask("SELECT shards FROM engset_services WHERE service = 'left'"), '-10008')

@@ -63,8 +63,8 @@ class Operate(Elastic):
         self.end('a')
         self.build(1, 'member.c', '-DSHARDS=8')
         refusal = self.engset('run', 'app', '--version', '1', '--name', 'b', *self.options, status=1)
-        self.assertIn('its members have 6 shards, not 8: set .shards = 6, or see docs/how-to/elastic.md', refusal)
-        section = (TESTS.parent / 'docs/how-to/elastic.md').read_text().split('\n## Change the number of shards\n')[1]
+        self.assertIn('its members have 6 shards, not 8: set .shards = 6, or see docs/clusters/services.md', refusal)
+        section = (TESTS.parent / 'docs/clusters/services.md').read_text().split('\n## Change the number of shards\n')[1]
         env = {**self.env, 'DATABASE': self.database.uri, 'SERVICE': 'carts', 'PATH': f'{self.database.programs}:{self.env["PATH"]}'}
         self.assertIn('DELETE 1', os_process.output('sh', '-euc', re.search(r'```sh\n(.*?)```', section, re.S)[1], env=env))
         self.launch('c')

@@ -24,7 +24,7 @@ from release_node import PATIENCE_S, Node, compiled
 LISTED, ALL = 'abc', 'abcd'
 TIMEOUT_MS = 3000
 CALLS_PER_S = 40  # of each node, at most
-PAGE = ROOT / 'docs/how-to/operate-stores.md'
+PAGE = ROOT / 'docs/clusters/stores.md'
 
 
 class Shared(ctypes.Structure):

@@ -51,7 +51,7 @@ class Health(Cluster):
 
     @lease.must_last
     def test_the_restart_loop_with_a_wrong_user_stops_at_the_first_node(self):
-        """The loop of docs/how-to/operate-services.md."""
+        """The loop of docs/clusters/services.md."""
         self.start_with_database()
         self.start_calls('d', 1000 * PATIENCE_S)
         self.await_shards('a')

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_page.py BUILD - follows docs/how-to/operate-stores.md, with its commands as they are written."""
+"""test_page.py BUILD - follows docs/clusters/stores.md, with its commands as they are written."""
 import contextlib
 import signal
 import sqlite3

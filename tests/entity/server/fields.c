@@ -80,7 +80,7 @@ STORY(a_transient_field_causes_no_write_and_is_zero_after_a_load, "")
     es_ask(ONE, bids, ES_INFINITY, ES_LIST(6, 5));
 }
 
-/* The recipe of docs/how-to/entities.md. Version 1 is `account`. */
+/* The recipe of docs/clusters/entities.md. Version 1 is `account`. */
 typedef struct {
     int64_t limit;
 } card;

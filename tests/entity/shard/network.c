@@ -206,7 +206,7 @@ static void restarts_with_four(void)
     starts();
 }
 
-/* The steps of docs/how-to/failover.md. */
+/* The steps of docs/clusters/services.md. */
 SIMULATED_CLUSTER_STORY(a_fourth_node_joins_when_the_others_restart_without_a_wait)
 {
     begin();

@@ -1,4 +1,4 @@
-"""test_format_2.py BUILD CLASS - `migrate`, extras, deletion and listing of a store, and their part of docs/how-to/operate-stores.md."""
+"""test_format_2.py BUILD CLASS - `migrate`, extras, deletion and listing of a store, and their part of docs/clusters/stores.md."""
 import ast
 import contextlib
 import itertools
@@ -329,10 +329,10 @@ class OnPostgres(Format2):
 class Postgres(OnPostgres, unittest.TestCase):
     def follow(self, heading):
         """Runs the commands of a section of the page."""
-        page = (ROOT / 'docs/how-to/operate-stores.md').read_text()
+        page = (ROOT / 'docs/clusters/stores.md').read_text()
         commands = re.search(rf'^## {heading}\n.*?^```sh\n(.*?)^```', page, re.S | re.M)[1]
         env = {**os.environ, 'DATABASE': self.address, 'PASSWORD': self.server.password, 'PATH': f'{self.server.programs}:{os.environ["PATH"]}'}
-        shutil.copy(ROOT / 'docs/how-to/format-2.sql', self.folder)
+        shutil.copy(ROOT / 'docs/clusters/format-2.sql', self.folder)
         os_process.run('sh', '-ec', commands, env=env, cwd=self.folder)
 
     @contextlib.contextmanager
@@ -452,7 +452,7 @@ class Postgres(OnPostgres, unittest.TestCase):
         self.assertEqual(schema(), expected)
 
     def test_a_role_without_create_is_led_to_the_page_and_needs_each_grant(self):
-        address, refusal = self.server.uri_of('carts'), 'ES_EBUSY.*docs/how-to/operate-stores.md.*permission denied'
+        address, refusal = self.server.uri_of('carts'), 'ES_EBUSY.*docs/clusters/stores.md.*permission denied'
         self.holder()
         self.follow('Run under a role without CREATE')
         self.assertRaisesRegex(Failure, refusal, self.open(address=address).call, 'migrate')

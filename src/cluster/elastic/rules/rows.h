@@ -1,5 +1,5 @@
 /* cluster/elastic/rules/rows.h - the rows in which an elastic service keeps its members: 128 seats, one
- * map of the shards, and for each seat a row with its member's application. docs/reference/stored-state.md has
+ * map of the shards, and for each seat a row with its member's application. docs/clusters/stores.md has
  * their bytes. A row is emptied, and never deleted. */
 #ifndef CLUSTER_ELASTIC_RULES_ROWS_H
 #define CLUSTER_ELASTIC_RULES_ROWS_H

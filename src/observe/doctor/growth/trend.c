@@ -1,4 +1,4 @@
-/* trend.c - the rules about growth. docs/reference/doctor.md states them for users. */
+/* trend.c - the rules about growth. docs/operations/doctor.md states them for users. */
 #include "observe/doctor/growth/trend.h"
 
 #include <sys/param.h>

@@ -1,4 +1,4 @@
-/* decide.c - the thresholds of the rules about waiting. docs/reference/doctor.md states them for users. */
+/* decide.c - the thresholds of the rules about waiting. docs/operations/doctor.md states them for users. */
 #include "observe/doctor/waiting/decide.h"
 
 #include <sys/param.h>

@@ -1,5 +1,5 @@
 /* counter.h - the data that all clients share: a total, in a table. Each connection reads and changes it itself,
- * so a request that crashes closes only its own connection. docs/how-to/shared-data.md of Engset compares this with
+ * so a request that crashes closes only its own connection. docs/processes/shared-data.md of Engset compares this with
  * a mutex and with one server. */
 #ifndef COUNTER_H
 #define COUNTER_H
