@@ -1,6 +1,6 @@
 """test_tables.py - each report code and each environment variable of the library has a row in its reference page, and no row is left over.
 
-Likewise each folder of tests/ has a row in testing.md, and each guarantee that a test names has one in tests/guarantees.md.
+Likewise each folder of tests/ has a row in its README, and each guarantee that a test names has one in tests/guarantees.md.
 """
 import pathlib
 import re
