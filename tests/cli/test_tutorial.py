@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """test_tutorial.py BUILD ELIXIR - runs the commands of the README, the tutorial and the web recipes as they are written, on an installed Engset.
 
-tests/source/doc-samples runs the programs of pages 1 to 10, test_new.py the projects of `engset new`, test_contract_page.py the
-mistakes of page 12, and scripts/test-bare `make demo`, `make test` and `make install`."""
+tests/source/doc-samples runs the programs of pages 1 to 7 in the plain build, test_new.py the projects of `engset new`,
+test_contract_page.py the mistakes of the page on contracts, and scripts/test-bare `make demo`, `make test` and `make install`."""
 import pathlib
 import re
 import shutil
@@ -41,7 +41,7 @@ class Page:
 
 
 README = Page('README.md')
-TUTORIAL = {number: Page(f'docs/tutorial/{number}-*.md') for number in (1, 9, 11, 12, 13, 14)}
+TUTORIAL = {number: Page(f'docs/tutorial/{number}-*.md') for number in range(1, 11)}
 RECIPES = Page('docs/web/project.md')
 
 
@@ -80,9 +80,9 @@ class Pages(test_new.Installed):
         return node
 
     def build_release(self):
-        """Builds the versions of page 13. Returns the command that starts the first one."""
+        """Builds the versions of page 9. Returns the command that starts the first one."""
         shutil.copytree(SOURCE / 'examples/upgrade', self.folder, dirs_exist_ok=True)
-        *build, run = TUTORIAL[13].commands('for ').splitlines()
+        *build, run = TUTORIAL[9].commands('for ').splitlines()
         self.shell('\n'.join(['set -e', *build]))
         return run
 
@@ -111,13 +111,22 @@ class Pages(test_new.Installed):
         self.assertIn('version 2 runs', self.shell(upgrade))
         self.assertIn('version 1 runs', self.shell(rollback))
 
-    def test_page_1_builds_hello(self):
-        page = TUTORIAL[1]
-        self.save_program(page, 'hello.c')
-        self.assertEqual([self.shell(page.commands('cc '))], page.blocks('text'))
+    def test_the_command_of_page_1_makes_guarded_programs_that_print_what_pages_1_to_6_show(self):
+        command = TUTORIAL[1].commands('cc ')
+        for number in range(1, 7):
+            page = TUTORIAL[number]
+            outputs = re.findall(r'^It prints:\n\n```text\n(.*?)^```', page.text, re.S | re.M)
+            self.assertTrue(outputs)
+            for program, output in zip(page.blocks('c'), outputs, strict=True):
+                with self.subTest(page=number, output=output):
+                    (self.folder / 'hello.c').write_text(program)
+                    self.assertEqual(self.shell(f'{command.strip()} 2>log'), output)
+                    self.assertIn('libengset-guarded', self.shell('readelf --dynamic hello'))
+                    if number == 2:
+                        self.wait_for_log(page.blocks('text')[1])
 
-    def test_page_9_finds_the_race_and_its_cure_passes(self):
-        page = TUTORIAL[9]
+    def test_page_7_finds_the_race_and_its_cure_passes(self):
+        page = TUTORIAL[7]
         self.save_program(page, 'race.c')
         search, replay = page.blocks('sh')
         _, failure, turns = page.blocks('text')
@@ -130,8 +139,8 @@ class Pages(test_new.Installed):
         self.assertIn('1000 seeds passed', self.shell(search))
 
     @unittest.skipUnless(shutil.which('erl'), 'needs Erlang')
-    def test_page_11_calls_a_new_project_from_the_erlang_shell(self):
-        page = TUTORIAL[11]
+    def test_page_8_calls_a_new_project_from_the_erlang_shell(self):
+        page = TUTORIAL[8]
         self.start('epmd -address 127.0.0.1', lambda _: self.attempt('epmd -names').returncode == 0)
         self.make_project(page.quote('engset new shop').split()[-1])
         self.start('make run', lambda _: self.attempt('engset inspect shop counter').returncode == 0)
@@ -143,8 +152,8 @@ class Pages(test_new.Installed):
             self.assertRegex(output, pattern_of(prompt + result))
 
     @unittest.skipUnless(shutil.which('erl'), 'needs Erlang')
-    def test_page_11_sends_to_erlang_and_calls_it(self):
-        page = TUTORIAL[11]
+    def test_page_8_sends_to_erlang_and_calls_it(self):
+        page = TUTORIAL[8]
         self.save_program(page, 'hello.c')
         self.start('epmd -address 127.0.0.1', lambda _: self.attempt('epmd -names').returncode == 0)
         register = page.quote('register(reader, self())')
@@ -153,15 +162,15 @@ class Pages(test_new.Installed):
         self.assertIn(page.quote('[3,2,1]'), self.shell(TUTORIAL[1].commands('cc ')))
         self.wait_for_log(page.quote('{news,42}'))
 
-    def test_page_12_builds_the_coffee_bar(self):
-        page = TUTORIAL[12]
+    def test_the_page_on_contracts_builds_the_coffee_bar(self):
+        page = Page('docs/processes/contracts.md')
         self.save_program(page, 'coffee.c')
         (self.folder / 'bar.contract').write_text(page.blocks('contract')[0])
         self.shell(page.commands('engset contract'))
         self.assertEqual(self.shell(page.commands('cc ')), page.blocks('text')[0])
 
-    def test_page_13_upgrades_and_remembers_the_bad_version(self):
-        page = TUTORIAL[13]
+    def test_page_9_upgrades_and_remembers_the_bad_version(self):
+        page = TUTORIAL[9]
         started, dry_run, upgraded, crashed, versions = page.blocks('text')
         node = self.start_node(self.build_release())
         self.wait_for_log(started)
@@ -198,8 +207,8 @@ class Pages(test_new.Installed):
         for command, expected in re.findall(r'^\$ (.*)\n((?:[^$].*\n)*)', block.replace('8080', self.port), re.M):
             self.assertEqual(self.shell(command), expected)
 
-    def test_page_14_serves_notes_and_survives_a_crash(self):
-        page = TUTORIAL[14]
+    def test_page_10_serves_notes_and_survives_a_crash(self):
+        page = TUTORIAL[10]
         started, report = page.blocks('text')
         self.serve(page.blocks('c')[0], page.commands('cc '))
         self.wait_for_log(started.replace('8080', self.port))
