@@ -44,7 +44,8 @@ class Row:
 
 
 def rows(root: pathlib.Path) -> list[Row]:
-    lines = [[cell.strip() for cell in line.split('|')[1:-1]] for line in (root / PAGE).read_text().splitlines() if line.startswith('| ')]
+    section = (root / PAGE).read_text().split('\n## What the compilers reject\n')[1].partition('\n## ')[0]
+    lines = [[cell.strip() for cell in line.split('|')[1:-1]] for line in section.splitlines() if line.startswith('| ')]
     columns = [[(head.split()[0], int(version)) for version in re.findall(r'\d+', head)] for head in lines[0][1:-3]]
     return [Row(line[0], {key: cell for keys, cell in zip(columns, line[1:-3], strict=True) for key in keys}, line[-3], line[-2], line[-1])
             for line in lines[1:]]
