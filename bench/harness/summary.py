@@ -17,13 +17,10 @@ SHOWN = {
     'one query': 'the same with one PostgreSQL query',
     'call': 'call a server, with a timeout',
     'spawn_seq': 'start a process and receive its message',
-    'timers': 'start and cancel a timer',
-    'crash_restart': 'replace a process after `abort()`, without a crash report',
-    'fault_restart': 'the same after a segmentation fault',
-    'server_memory': 'memory of an idle server',
     'memory': 'memory of an idle process with a stack, at least',
-    'late_50ms': 'timer delay beside 50 ms computations, 99th percentile',
 }
+# Shorter labels than those of bench/README.md, for a row that is shown only if it is the worst.
+IF_WORST = {'late_50ms': 'timer delay beside 50 ms computations, 99th percentile'}
 
 
 class Result(NamedTuple):
@@ -35,7 +32,11 @@ class Result(NamedTuple):
 
 
 def rounded(value: float, unit: str) -> str:
-    return with_unit(value, unit) if value else '-'
+    """To two significant digits, since two runs differ in the third."""
+    if not value:
+        return '-'
+    number, name = with_unit(float(f'{value:.2g}'), unit).split()
+    return f'{float(number):g} {name}'
 
 
 def main_results(rows: Rows) -> dict[str, Result]:
@@ -82,17 +83,16 @@ def speed_table(rows: Rows, http_tables: list[str], stamp: str) -> str:
     results = main_results(rows) | http_results(http_tables)
     ratios = {name: min(result.peers.values()) / result.plain for name, result in results.items() if result.peers}
     worst = min(ratios, key=ratios.__getitem__)
-    known = {name: f'{section.title}: {label}' for section in MAIN for name, label in section.labels.items()} | SHOWN
+    known = {name: f'{section.title}: {label}' for section in MAIN for name, label in section.labels.items()} | IF_WORST | SHOWN
     labels = SHOWN | {worst: known.get(worst, f'HTTP: {worst}') + ' (our worst main result)'}
     versions = '\n'.join([stamp, *http_tables])
     peers = [*peers_of(versions).values(), *re.findall(r'nginx \d[\d.]*', versions)[:1]]
-    plain, guarded = (statistics.geometric_mean(savina_ratios(rows, ours).values()) for ours in ('engset', 'guarded'))
+    guarded = statistics.geometric_mean(savina_ratios(rows, 'guarded').values())
     return '\n'.join([
         f'Lower is better. Medians on two cores, beside {", ".join(peers)}.', '',
         '| | plain build | guarded build | others |', '|---|---:|---:|---|',
         *(row_of(label, results[name]) for name, label in labels.items()), '',
-        f'In the Savina actor benchmarks, the guarded build is {guarded:.2f} times as fast as the faster of Erlang and Go (geometric mean);',
-        f'the plain build, {plain:.2f} times.'])
+        f'Averaged over the Savina actor benchmarks, the guarded build is {to_tenths(guarded)} times as fast as the faster of Erlang and Go.'])
 
 
 def to_tenths(ratio: float) -> str:
@@ -102,15 +102,17 @@ def to_tenths(ratio: float) -> str:
 
 def compared_with_go(ratios: list[float]) -> str:
     lowest, highest = to_tenths(min(ratios)), to_tenths(max(ratios))
+    if lowest in ('1.0', '1.1') and highest in ('1.0', '1.1'):  # too small a lead to claim
+        return 'about as fast as Go'
     if lowest != highest:
         return f'{lowest} to {highest} times as fast as Go'
-    return 'about as fast as Go' if lowest == '1.0' else f'about {lowest} times as fast as Go'
+    return f'about {lowest} times as fast as Go'
 
 
 def claim(rows: Rows, http_tables: list[str]) -> str:
     """Speaks of the guarded build, which a new project uses. Where that beats the plain build, the plain one's result counts."""
     spawn, http = main_results(rows)['spawn_seq'], http_results(http_tables)[PLAINTEXT]
     spawn_ns, request_ns = max(spawn.plain, spawn.guarded), max(http.plain, http.guarded)
-    return (f'With memory checks on, a process starts in {rounded(spawn_ns, spawn.unit)}. '
+    return (f'With memory checks on, a process starts in about {rounded(spawn_ns, spawn.unit)}. '
             f'The HTTP server is {compared_with_go([http.peers["Go"] / request_ns])}. '
             f"With PostgreSQL queries it is {compared_with_go(ratios_with_database(http_tables))}, if you count the database's time too.")

@@ -17,13 +17,14 @@ VERSIONS = [
     ('include/engset/mark.h', r'esi_needs_(\d+)_(\d+)\(\);', MINOR_VERSION),
     ('CHANGELOG.md', r'\n## (.*)', VERSION),
     ('CHANGELOG.md', r'libengset\.so\.(\d+)', SOVERSION),
+    ('README.md', r'This is version ([\d.]*\d)', VERSION),
     ('debian/changelog', r'engset \((.*)\)', VERSION),
     ('clients/beam/mix.exs', r'version: "(.*?)"', VERSION),
     ('src/cli/new/templates/elixir/client.exs', r'version: "(.*?)"', VERSION),
     ('clients/beam/engset_program/src/engset_program.app.src', r'vsn, "(.*?)"', VERSION),
 ]
 SONAME = re.compile(r'libengset[-a-z*]*(?:\.so\.)?(\d+)')
-SONAME_FILES = ['README.md', 'debian/control', 'debian/*.install', 'docs/how-to/*.md', 'examples/deploy/Dockerfile',
+SONAME_FILES = ['README.md', 'debian/control', 'debian/*.install', 'docs/**/*.md', 'examples/deploy/Dockerfile',
                 'src/cli/new/templates/common/image.docker']
 
 

@@ -248,10 +248,10 @@ def test_one_run_writes_every_table_with_one_stamp(root, temp):
     assert re.findall(r'commit ([0-9a-f]{7,})', page) == [head] and 'Abacus' in page and 'Erlang/OTP 7, Go 1.2.3, Tokio 1.1' in page, page
     assert cells_after(page, '`broadcast`') == ['100 ns', '200 ns', '300 ns', '300 ns', '300 ns', '3.00', '1.50'], page
     assert cells_after(page, '| GET |') == ['2.00 µs', '3.00 µs', '1.50'], page
-    assert ('starts in 200 ns. The HTTP server is about 2.0 times as fast as Go. '
+    assert ('starts in about 200 ns. The HTTP server is about 2.0 times as fast as Go. '
             'With PostgreSQL queries it is 0.5 to 0.9 times as fast as Go, if') in readme, readme
-    assert cells_after(readme, 'one PostgreSQL query') == ['10.0 µs', '50.0 µs', 'Go 25.0 µs'], readme
-    assert 'the guarded build is 1.50 times as fast' in readme and readme.count('our worst') == 1, readme
+    assert cells_after(readme, 'one PostgreSQL query') == ['10 µs', '50 µs', 'Go 25 µs'], readme
+    assert 'the guarded build is 1.5 times as fast' in readme and readme.count('our worst') == 1, readme
     assert {'ping-pong', 'Erlang/OTP 7', 'Go 1.2.3'} <= chart_texts(temp / 'bench/chart.svg')
     output_in(temp, temp / 'bench/readme-bench', '--refresh')
     for edited, error in (page.replace('300 ns', '301 ns', 1), 'not from the run'), (page + '\n| a |\n|---|\n', 'does not measure'):
@@ -275,7 +275,7 @@ def test_the_headline_is_rounded_and_never_better_than_the_plain_build(root, tem
     commit(temp)
     output_in(temp, temp / 'bench/readme-bench')
     readme = (temp / 'README.md').read_text()
-    assert 'in 100 ns. The HTTP server is about 1.5 times as fast as Go. With PostgreSQL queries it is about as fast as Go,' in readme, readme
+    assert 'about 100 ns. The HTTP server is about 1.5 times as fast as Go. With PostgreSQL queries it is about as fast as Go,' in readme, readme
 
 
 def test_a_row_that_the_guarded_build_wins_is_repeated_at_most_twice(root, temp):
