@@ -131,7 +131,7 @@ class Format2(conformance.Connections):
         self.assertEqual([store.write(b'a', 0, 1, b'1', b'y', fence=2), store.write(b'a', 1, 2, b'1', b'y')], [FENCED, REPLACED])
         self.assertEqual(store.write(b'a', 0, 1, b'1', b'y'), REFUSED)
         self.assertIn('no longer has format 2', store.detail)
-        self.assertRaisesRegex(Failure, 'has format 1, but rows in engset_extras: see .*operate-stores.md', store.call, 'migrate')
+        self.assertRaisesRegex(Failure, 'has format 1, but rows in engset_extras: see docs/clusters/stores.md', store.call, 'migrate')
         self.sql('DROP TABLE engset_extras')
         store = self.open()
         self.assertEqual(store.load_2(b'a'), [(0, b'', None)])

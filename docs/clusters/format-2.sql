@@ -1,4 +1,4 @@
--- format-2.sql - creates the objects of format 2 in an entity store on PostgreSQL: see operate-stores.md.
+-- format-2.sql - creates the objects of format 2 in an entity store on PostgreSQL: see stores.md.
 CREATE TABLE engset_extras (service text COLLATE "C", key bytea, shard int8 NOT NULL,
   due_ms int8 NOT NULL, data bytea NOT NULL, PRIMARY KEY (service, key)) WITH (fillfactor = 80);
 CREATE INDEX engset_extras_due ON engset_extras (service, shard, due_ms, key) WHERE due_ms > 0;
