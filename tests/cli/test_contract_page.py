@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_contract_page.py ENGSET LIBRARY PAGE - does the contract of the tutorial do what the page says?
+"""test_contract_page.py ENGSET LIBRARY PAGE - does the first example of the page on contracts do what the page says?
 
 Writes the page's files, runs `engset contract`, and compiles and runs the program with gcc and clang. Then makes the page's mistakes: each
 compiler must refuse them at their line, with the label or the option that the page shows.
