@@ -253,7 +253,7 @@ class Image(Containers):
         networks = {pod: self.make_pod_network(bridge, pod, address) for pod, address in pods.items()}
         self.make_http_project()
         self.build()
-        self.make_secret(manifest, page)
+        self.make_secret(manifest, page.split('\n### Fixed node names\n')[1])
         service = re.search(r'serviceName: (\S+)', manifest)[1]
         (self.root / 'etc').mkdir()
         (self.root / 'etc/hosts').write_text(''.join(f'{address} {pod}.{service}\n' for pod, address in pods.items()))

@@ -8,7 +8,7 @@ import re
 import source_tree
 
 PAGES = {
-    'errors.md': r'"(E\d{4})"',
+    'debug.md': r'"(E\d{4})"',
     'environment.md': r'(?:(?:getenv|setenv|set_text|number_from|from_environment|unsetenv)\w*\(|option_rule \w+ = \{"\w+",)\s*"((?:ES_|NO_|ERL_|ENGSET_|NOTIFY_)[A-Z_]+)"',
 }
 GUARANTEE = r'\b(?!UTF|CRC|OTP)[A-Z]{3}-\d\d\b'
@@ -47,11 +47,11 @@ def main() -> None:
     faults = faults_of_test_folders(root) + faults_of_guarantees(root)
     rows = 0
     for page, pattern in PAGES.items():
-        told = set(re.findall(ROW, (root / 'docs/reference' / page).read_text(), re.M))
+        told = set(re.findall(ROW, (root / 'docs/operations' / page).read_text(), re.M))
         used = found_in(files, pattern)
         rows += len(told)
-        faults += [f'docs/reference/{page}: {name} has no row' for name in sorted(used - told)]
-        faults += [f'docs/reference/{page}: nothing in src/ uses {name}' for name in sorted(told - used)]
+        faults += [f'docs/operations/{page}: {name} has no row' for name in sorted(used - told)]
+        faults += [f'docs/operations/{page}: nothing in src/ uses {name}' for name in sorted(told - used)]
     source_tree.verdict(faults, rows)
 
 
