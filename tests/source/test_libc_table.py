@@ -1,4 +1,4 @@
-"""test_libc_table.py ROOT BUILD [--write] - the table of replacements in libc.md agrees with the registry.
+"""test_libc_table.py ROOT BUILD [--write] - the table in replacements.md agrees with the registry.
 
 With --write it rewrites the table. libc_table.c prints the registry.
 """
@@ -13,7 +13,7 @@ import source_tree
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
 import os_process
 
-PAGE = 'docs/threads/libc.md'
+PAGE = 'src/proc/libc/replacements.md'
 HEAD = '| functions | scopes and replacements, from the caller to libc |\n|---|---|\n'
 
 
