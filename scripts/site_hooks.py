@@ -1,7 +1,7 @@
 """site_hooks.py - hooks of MkDocs 1.4 to 1.6 that make a site of pages which are written for a forge.
 
 The site has README.md, docs/, and all that their links reach, each at its path in the repository. A source file becomes
-a page, and a folder a list of its files. The navigation follows the index pages, from docs/README.md down.
+a page, and a folder a list of its files. The navigation follows docs/README.md, whose headings are the chapters.
 Each public name in code becomes a link to the reference. docs/search.js does the search, with an index that is written here.
 A warning fails the build: a broken link or anchor, a picture from the network, or a page of docs/ that no index lists.
 """
@@ -28,11 +28,11 @@ REFERENCE = 'docs/reference'
 LUNR = Path(search.__file__).parent / 'templates/search/lunr.js'  # MkDocs has it for its own themes
 # What a page counts in the search; the first pattern that matches. Lists of pages and histories mention everything.
 SEARCH_WEIGHTS = {
-    r'CHANGELOG.*|docs/(\w+/|how-to/)?README.md': 0.4,
-    r'docs/decisions/.*|(apps|bench|clients|models|src|tests)/.*|CONTRIBUTING.md': 0.7,
-    r'docs/reference/(which-function|environment).md': 1.4,  # these answer a question in one place
-    r'docs/(how-to|tutorial)/.*': 1.15,
-    r'docs/reference/engset.*|examples/.*': 0.9,
+    r'CHANGELOG.*|docs/(reference/)?README.md': 0.4,
+    r'(apps|bench|clients|models|src|tests)/.*|CONTRIBUTING.md': 0.7,
+    r'docs/(start/functions|operations/environment).md': 1.4,  # these answer a question in one place
+    r'docs/reference/.*|examples/.*': 0.9,
+    r'docs/.*': 1.15,
     r'.*': 1,
 }
 
@@ -130,11 +130,11 @@ class Site:
         return ''.join(parts)
 
     def navigation(self, index: str) -> list[Any]:
-        """The pages of its own folder that an index links to, in its order, and grouped by its headings."""
-        entries: list[Any] = [index]
+        """The pages in and below its own folder that an index links to, in its order, and grouped by its headings."""
+        entries: list[Any] = []
         for part in re.split(r'^(?=## )', self.pages[index], flags=re.M):
             group = []
-            for link in re.findall(r'\]\(([\w.-]+\.md)\)', part):
+            for link in re.findall(r'\]\((\w[\w./-]*\.md)\)', part):
                 page = resolve(index, link)
                 if page in self.pages and page not in self.listed:
                     self.listed.add(page)
@@ -146,14 +146,14 @@ class Site:
         return entries
 
     def top_navigation(self) -> list[Any]:
-        """An entry for each row of the table in docs/README.md."""
+        """An entry for each chapter of docs/README.md, and then one for each row of its table."""
         index = f'docs/{INDEX}'
         rows = {resolve(index, link): name for name, link in re.findall(r'^\| \[(.+?)\]\((.+?)\)', self.pages[index], re.M)}
         self.listed |= {index, *rows}
-        entries: list[Any] = [{'Overview': INDEX}, {'Contents': index}]
+        entries: list[Any] = [{'Overview': INDEX}, {'Contents': index}, *self.navigation(index)]
         for page, name in rows.items():
             is_section = page in self.pages and Path(page).match(f'docs/*/{INDEX}')
-            entries.append({name: self.navigation(page) if is_section else page})
+            entries.append({name: [page, *self.navigation(page)] if is_section else page})
         return entries
 
 
@@ -265,7 +265,7 @@ def on_files(files: Files, config: Any) -> Files:
     site.collect_names()
     config.nav = site.top_navigation()
     for page in sorted(set(manual) - site.listed):
-        log.warning(f'{page}: the {INDEX} of its folder does not list it')
+        log.warning(f'{page}: docs/{INDEX} does not list it')
     theme = [file for file in files if not Path(file.abs_src_path).is_relative_to(config.docs_dir)]
     paths = sorted([*site.pages, *site.pictures, *config.extra_css])
     return Files(theme + [File(path, str(site.root), config.site_dir, config.use_directory_urls) for path in paths])

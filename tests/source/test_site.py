@@ -26,31 +26,31 @@ PATIENCE_S = 120  # only ends a test that hangs
 WIDTHS = (1280, 400)
 FIRST_RESULTS = {
     'es_ask': 'docs/reference/engset-call.html',
-    'timeout': 'docs/reference/which-function.html',
-    'libpq': 'docs/how-to/blocking-calls.html',
-    'ES_SCHEDULERS': 'docs/reference/environment.html',
+    'timeout': 'docs/start/functions.html',
+    'libpq': 'docs/threads/blocking.html',
+    'ES_SCHEDULERS': 'docs/operations/environment.html',
     'ES_WITH': 'docs/reference/engset-spawn.html',  # its heading has no space for it
-    'use after free': 'docs/how-to/guarded.html',
-    'segfault': 'docs/explanation/containment.html',
-    'backpressure': 'docs/how-to/limits.html',
-    'pubsub': 'docs/how-to/registries.html',
-    'persistence': 'docs/how-to/entities.html',
-    'hot reload': 'docs/how-to/upgrade.html',
-    'config': 'docs/how-to/applications.html',
-    'unit test': 'docs/how-to/test.html',
-    'graceful shutdown': 'docs/how-to/deploy.html',
-    'let it crash': 'docs/explanation/supervision.html',
-    'CORS': 'docs/how-to/web-recipes.html',
-    'rate limit': 'docs/how-to/web-recipes.html',
-    'cron': 'docs/how-to/periodic-jobs.html',
-    'rendezvous': 'docs/how-to/channels.html',
-    'linear types': 'docs/tutorial/8-typed.html',
-    'defensive programming': 'docs/explanation/supervision.html',  # the page says "program defensively"
-    'Joe Armstrong': 'docs/explanation/supervision.html',
-    'finite state machine': 'docs/how-to/state-machines.html',
-    'weak coupling': 'docs/explanation/message-passing.html',
-    'circuit breaker': 'docs/explanation/supervision.html',
-    'one_for_all': 'docs/explanation/supervision.html',  # the page says ES_ONE_FOR_ALL
+    'use after free': 'docs/crashes/guarded.html',
+    'segfault': 'docs/crashes/containment.html',
+    'backpressure': 'docs/processes/limits.html',
+    'pubsub': 'docs/processes/shared-data.html',
+    'persistence': 'docs/clusters/entities.html',
+    'hot reload': 'docs/upgrades/upgrade.html',
+    'config': 'docs/processes/applications.html',
+    'unit test': 'docs/operations/test.html',
+    'graceful shutdown': 'docs/operations/deploy.html',
+    'let it crash': 'docs/processes/supervision.html',
+    'CORS': 'docs/web/project.html',
+    'rate limit': 'docs/web/project.html',
+    'cron': 'docs/processes/state-machines.html',
+    'rendezvous': 'docs/processes/channels.html',
+    'linear types': 'docs/tutorial/6-typed.html',
+    'defensive programming': 'docs/processes/supervision.html',  # the page says "program defensively"
+    'Joe Armstrong': 'docs/processes/supervision.html',
+    'finite state machine': 'docs/processes/state-machines.html',
+    'weak coupling': 'docs/coming-from/models.html',
+    'circuit breaker': 'docs/processes/supervision.html',
+    'one_for_all': 'docs/processes/supervision.html',  # the page says ES_ONE_FOR_ALL
 }
 
 
@@ -146,7 +146,7 @@ class Browser(unittest.TestCase):
                 self.assertEqual(self.browser.evaluate(f'{first}.pathname'), f'/{page}')
 
     def test_the_diagrams_show_and_the_page_fits_the_window(self):
-        self.open('docs/is-engset-for-me.html')
+        self.open('docs/start/fit.html')
         for width, (scheme, palette) in itertools.product(WIDTHS, (('dark', 'slate'), ('light', 'default'))):
             self.browser.emulate(width, scheme)
             self.browser.evaluate(f'document.querySelector("input[data-md-color-scheme={palette}]").click()')
@@ -185,6 +185,13 @@ class Browser(unittest.TestCase):
         shown = self.browser.evaluate('document.querySelector("article code").textContent')
         self.assertEqual(shown, (ROOT / 'examples/processes/hello.c').read_text())
 
+    def test_the_navigation_has_the_chapters_in_the_order_of_the_contents(self):
+        chapters = re.findall(r'^## (.*)', (ROOT / 'docs/README.md').read_text(), re.M)[:-1]  # the last heading is that of the table
+        self.open('index.html')
+        shown = self.browser.evaluate('''[...document.querySelectorAll(".md-nav--primary > ul > .md-nav__item--nested > label")]
+            .map(it => it.textContent.trim())''')
+        self.assertEqual(shown, [*chapters, 'Reference'])
+
     def test_no_markdown_is_left_in_the_prose(self):
         for page in self.site.rglob('*.html'):
             prose = re.sub(r'<code>.*?</code>', '<code/>', page.read_text(), flags=re.S)
@@ -199,10 +206,10 @@ class Build(unittest.TestCase):
             shutil.copy(ROOT / path, root / path)
         (root / 'README.md').write_text('# Home\n[a](gone.c) [b](docs/README.md#gone) ![c](http://127.0.0.1/c.png) [d](#home)\n')
         (root / 'docs/README.md').write_text('# Contents\n')
-        (root / 'docs/unlisted.md').write_text('# Unlisted\n')
+        (root / 'docs' / 'unlisted.md').write_text('# Unlisted\n')
         status, output = build(root, root / 'site')
         self.assertNotEqual(status, 0, output)
-        for fault in ('gone.c is not', '#gone is not', 'c.png is not', 'unlisted.md: the README'):
+        for fault in ('gone.c is not', '#gone is not', 'c.png is not', 'unlisted.md: docs/README.md does not'):
             self.assertRegex(output, f'WARNING.*{fault}')
         self.assertNotIn('#home', output)
 
