@@ -52,6 +52,7 @@ blocks = samples.blocks(PAGE)
 contract = next(text for _, info, text, _ in blocks if info.startswith('contract '))
 program = next(text for _, info, text, _ in blocks if info.endswith('coffee.c'))
 outputs = [text.strip() for _, info, text, _ in blocks if info == 'text']
+errors = [text for text in outputs if text.startswith('error:')]
 mistakes = {
     'Closed is not handled': replaced(program, '        ES_ON(Closed) puts("another day, then");\n', ''),
     'paid at the counter': replaced(program, 'bar_client_Paying_send_Pay(paying, m.Price.cents)',
@@ -73,7 +74,7 @@ with tempfile.TemporaryDirectory() as name:
         expect(done.returncode == 0 and not done.stdout, f'{compiler} takes the program', done.stdout)
         ran = os_process.run(folder / 'coffee', status=None, timeout=60, stderr=None)
         expect(ran.stdout.strip() == outputs[0], f'what {compiler} makes prints what the page says', ran.stdout)
-        for (what, text), error in zip(mistakes.items(), outputs[1:], strict=True):
+        for (what, text), error in zip(mistakes.items(), errors, strict=True):
             if compiler == 'clang' and what == 'paid twice':
                 continue  # the page says so
             done = build(compiler, text, folder)
