@@ -113,6 +113,7 @@ class Pages(test_new.Installed):
 
     def test_the_command_of_page_1_makes_guarded_programs_that_print_what_pages_1_to_6_show(self):
         command = TUTORIAL[1].commands('cc ')
+        self.env['ES_LOG'] = 'text'  # as on a terminal
         for number in range(1, 7):
             page = TUTORIAL[number]
             outputs = re.findall(r'^It prints:\n\n```text\n(.*?)^```', page.text, re.S | re.M)
@@ -123,7 +124,7 @@ class Pages(test_new.Installed):
                     self.assertEqual(self.shell(f'{command.strip()} 2>log'), output)
                     self.assertIn('libengset-guarded', self.shell('readelf --dynamic hello'))
                     if number == 2:
-                        self.wait_for_log(page.blocks('text')[1])
+                        self.assertRegex((self.folder / 'log').read_text(), pattern_of(page.blocks('text')[1]))
 
     def test_page_7_finds_the_race_and_its_cure_passes(self):
         page = TUTORIAL[7]
