@@ -72,7 +72,7 @@ class Waits(unittest.TestCase):
         self.assertEqual((done.returncode, reply['skipped']), (0, ['memory', 'backoff']))
         self.assertNotIn('backoff', reply['examined'])
         self.assertIn('bottleneck', reply['examined'])
-        docs = ''.join(page.read_text() for page in (HERE / '../../docs/how-to').glob('find-*.md'))
+        docs = ''.join((HERE / '../../docs' / page).read_text() for page in ('operations/doctor.md', 'crashes/leaks.md'))
         self.assertEqual([kind for kind in reply['examined'] + reply['skipped'] if f'`{kind}`' not in docs], [])
 
     def test_an_unknown_kind_is_refused(self):
