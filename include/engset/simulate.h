@@ -79,9 +79,9 @@ typedef struct es_simulation {
 
 /* Runs a node in a simulated world, with `first(argument)` as its first process. No fault ends or stops that
  * process. `how` may be NULL. Returns 0 if the run succeeds. Returns 1 if `holds` returned false, if the
- * program did not settle, if all processes wait forever, or if the first process ended with a reason other
- * than `normal` or `shutdown`. It then prints the cause to stderr; with ES_SIM_TRACE=1 it prints the injected
- * faults too.
+ * program did not settle, if all processes wait forever, or if the first process ended because a supervisor
+ * gave up, or with a reason other than `normal` or `shutdown`. It then prints the cause to stderr; with
+ * ES_SIM_TRACE=1 it prints the injected faults too.
  *
  * Environment variables, as `engset test` sets them:
  *   ES_SIM=SEED       the seed. With it, es_run() also simulates, in a program that does not call

@@ -250,7 +250,7 @@ struct esi_service_reports *esi_service_reports_new(struct esi_query *q, es_term
 
 /* ---- for `engset upgrade --all` ---- */
 
-/* engset:services(): see docs/upgrades/release-directory.md. */
+/* engset:services(): see src/upgrade/command/protocol.md. */
 static es_term reports_summarize(es_term arguments)
 {
     struct esi_service_reports *reports = reports_find(es_alloc, es_free);

@@ -12,7 +12,7 @@ void esi_os_keep_standard(void)
         if (fcntl(fd, F_GETFD) >= 0)
             continue;
         int null = open("/dev/null", O_RDWR); /* gets the lowest number that is free */
-        /* in a chroot without /dev: a write there fails with EBADF, as before */
+        /* in a chroot without /dev: a write there still fails with EBADF */
         if (null < 0)
             null = open("/", O_PATH);
         if (null > STDERR_FILENO)

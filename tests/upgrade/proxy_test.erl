@@ -62,7 +62,7 @@ run(Client, F) ->
     Client ! {run, self(), F},
     receive {Client, Result} -> Result end.
 
-%% docs/upgrades/release-directory.md has the messages.
+%% src/upgrade/command/protocol.md has the messages.
 give(N, Command) ->
     Tag = make_ref(),
     {engset_release, N} ! {command, self(), Tag, Command},

@@ -1,6 +1,6 @@
 /* members.c - finds the nodes that run an application, and asks for their versions.
  *
- * docs/upgrades/release-directory.md has the remote calls. */
+ * src/upgrade/command/protocol.md has the remote calls. */
 #include "cli/node/members.h"
 
 #include <engset.h>

@@ -3,7 +3,7 @@
  * The node keeps running while it is sampled, so a process that a rule names may have ended by the time of the
  * report. The order of doctor_report() is that of the findings: a cause stands before what piles up behind it.
  *
- * A new rule gets its kind in kinds.h, its thresholds in docs/operations/doctor.md, and its place by what
+ * A new rule gets its kind in kinds.h, its thresholds in README.md, and its place by what
  * it reads:
  *   the samples of one process   a diagnosis in diagnose.c, and a row of `diagnoses`
  *   samples of its own           a set of rules (rules.h), in `rule_sets`

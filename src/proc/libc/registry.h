@@ -1,6 +1,6 @@
 /* proc/libc/registry.h - knows each function of libc that Engset replaces, its replacements, their order, and the
- * modules that get them. docs/threads/libc.md has the rules, and docs/threads/libc.md
- * a table that is generated from this registry.
+ * modules that get them. replacements.md has the rules, and a table
+ * that is generated from this registry.
  *
  * A layer is a list of replacements with one purpose and one scope. A module's slot gets the replacement of the
  * highest scope that the module is in. That one passes the call on to the replacement of a scope that its own

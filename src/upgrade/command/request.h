@@ -1,4 +1,4 @@
-/* upgrade/command/request.h - the map in which a command is sent to a node. docs/upgrades/release-directory.md
+/* upgrade/command/request.h - the map in which a command is sent to a node. src/upgrade/command/protocol.md
  * has the messages. */
 #ifndef UPGRADE_COMMAND_REQUEST_H
 #define UPGRADE_COMMAND_REQUEST_H

@@ -1,5 +1,5 @@
 /* upgrade/command/status_entry.h - sends one line of the status, as text or as a JSON object.
- * docs/upgrades/release-directory.md has the keys. Call from: the release handler. */
+ * docs/upgrades/commands.md has the keys. Call from: the release handler. */
 #ifndef UPGRADE_COMMAND_STATUS_ENTRY_H
 #define UPGRADE_COMMAND_STATUS_ENTRY_H
 

@@ -20,7 +20,7 @@ void esi_release_forget_client(void);
 void esi_release_reply(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void esi_release_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* An entry of the plan: docs/upgrades/release-directory.md has the keys. */
+/* An entry of the plan: docs/upgrades/commands.md has the keys. */
 struct esi_release_entry {
     const char *action, *subject, *field;
     int64_t processes;

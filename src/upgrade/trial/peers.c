@@ -110,7 +110,7 @@ bool esi_peers_poll(void)
     return false;
 }
 
-/* engset:release_state(Version): see docs/upgrades/release-directory.md. It needs no release handler, which may
+/* engset:release_state(Version): see src/upgrade/command/protocol.md. It needs no release handler, which may
  * be asking the caller's node at this moment. */
 static es_term peers_answer(es_term arguments)
 {
@@ -134,7 +134,7 @@ static es_term peers_answer(es_term arguments)
 }
 ES_EXPORT(engset, release_state, 1, peers_answer);
 
-/* engset:members(): see docs/upgrades/release-directory.md. */
+/* engset:members(): see src/upgrade/command/protocol.md. */
 static es_term peers_answer_members(es_term arguments)
 {
     es_term roster = es_none();
