@@ -26,7 +26,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
 import runner
 
 FIRST_RELEASE = '49bcc2c'
-SINCE = '73de32f5'
+SINCE = '79b56d0f'
 PROGRAMS = ('git', 'clang-tidy', 'pyflakes3', 'mypy', 'eslint')
 NOT_OURS_TO_CHANGE = ('third_party/', 'tests/released/0.')
 REWRITTEN = {'bench/readme-bench'}  # FIRST_RELEASE had it, but git no longer recognizes the rename
