@@ -276,6 +276,12 @@ class Reload(Case):
     def values(self):
         return re.findall(r'"(\w+)"', self.call())
 
+    def start_again(self, *arguments):
+        """The node takes commands before it has read its files, so the test must not edit them until the server answers."""
+        self.kill()
+        self.start(*arguments)
+        self.soon(self.values)
+
     def test_the_new_values_come_with_the_version_and_go_with_it(self):
         self.write('key => "sesame", fixed => "edited"', 'second')
         self.assertIn('no key', self.do('upgrade', 2, status=1))
@@ -329,8 +335,7 @@ class Reload(Case):
         included = self.home / 'more.config'
         included.write_text('#{app => #{gone => "more"}}')
         (self.home / 'config').write_text('[{app, [{key, "a"}]}, "more"].')
-        self.kill()
-        self.start('--config', self.home / 'config')
+        self.start_again('--config', self.home / 'config')
         for text in '', '\ufeff \r\n', '% nothing':
             included.write_text(text)
             for option in '--reload-config', '--restart':
@@ -341,8 +346,7 @@ class Reload(Case):
 
     def test_a_secret_that_is_read_again_stays_secret(self):
         self.version(5, till(code='return es_reply(es_setting_int("app", "pin", 0, 1));'))
-        self.kill()
-        self.start('--set-secret', f'app.pin={self.home}/token')  # the name `token` alone would hide the value
+        self.start_again('--set-secret', f'app.pin={self.home}/token')  # the name `token` alone would hide the value
         self.write('', 'sesame')
         self.do('upgrade', 5, '--reload-config')
         self.call()
