@@ -49,7 +49,7 @@ class NodeCase(unittest.TestCase):
         return self.spawn(*command, **{'stdout': PIPE, 'stderr': STDOUT, **options})
 
     def run_release(self, folder, *arguments, version=1, within=(), **options):
-        """Returns the node of `engset run` when it takes commands."""
+        """Returns the node of `engset run` when it takes commands. If the folder had a record, its application may still start."""
         node = self.spawn(*within, self.ENGSET, 'run', folder, '--version', version, *arguments, **options)
         record = options.get('cwd', self.home) / folder / 'record'
         node.soon(lambda: 'takes commands' in node.log() and record.exists(), self.patience_s)

@@ -76,6 +76,7 @@ class Stop(Appliance):
         for by_name in True, False:
             (self.home / 'lingers').unlink(missing_ok=True)
             self.start()
+            self.soon(lambda: self.ask('probe', 'pid').isdigit())
             command = self.begin_stop('app' if by_name else self.node.pid, 'lingers')
             self.assertRaises(subprocess.TimeoutExpired, command.wait, 0.5)
             (self.home / 'lingers').unlink()

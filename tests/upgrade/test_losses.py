@@ -299,6 +299,7 @@ class Statics(Losses):
             ES_SERVER(slow, int, .init = slow_init);''', CHILD + ', {.id = "slow", ES_START(slow)}')
         for number, line in (2, 'setup waits'), (3, 'init waits'):
             self.start()
+            self.soon(lambda: re.search(r'\btill\b', self.do('tree', status=None)))
             command = self.background(self.ENGSET, 'upgrade', 'app', number, '--timeout', 1000)
             self.soon(lambda: line in self.log())
             self.assertEqual(self.call(), '1')
