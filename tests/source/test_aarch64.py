@@ -60,13 +60,14 @@ def runtime_sources(root: pathlib.Path) -> list[pathlib.Path]:
     return [s for s in sources if s.suffix == '.c' or s.name in IN_ASSEMBLY]
 
 
-def compiled(root: pathlib.Path, folder: pathlib.Path, sources: list[pathlib.Path], unoptimized: set[pathlib.Path]) -> dict[pathlib.Path, pathlib.Path]:
+def compiled(root: pathlib.Path, folder: pathlib.Path, sources: list[pathlib.Path], unoptimized: set[pathlib.Path],
+             *flags: str) -> dict[pathlib.Path, pathlib.Path]:
     """Source -> object."""
     objects = {source: folder / f'{number}.o' for number, source in enumerate(sources)}
 
     def compile_one(source: pathlib.Path) -> str:
         level = ['-O0'] if source in unoptimized else []
-        status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, *level, '-c', source, '-o', objects[source])
+        status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, *flags, *level, '-c', source, '-o', objects[source])
         return str(said) if status else ''
 
     faults = ''.join(source_tree.in_parallel(compile_one, sources))
@@ -145,7 +146,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         plain = without_thread_locals(root, build)
-        objects = compiled(root, folder, runtime_sources(root), plain)
+        objects = compiled(root, folder, runtime_sources(root), plain, f'-I{build}/src')  # for generated headers
         runtime = [o for s, o in objects.items() if s.name not in PORTABLE and s not in plain]
         faults, looked_at = look_at_runtime(root, COMPILER, Aarch64(), TOOLS, *runtime, stand_ins(root, folder, runtime))
         if emulator:
