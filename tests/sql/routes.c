@@ -1,0 +1,113 @@
+/* routes.c - how HTTP routes share a saturated pool, in simulated time. */
+#include <engset.h>
+#include <engset/sql.h>
+#include "bounds.h"
+#include "expect.h"
+#include "proc/process/handler.h"
+
+enum { SIZE = 8, FLOOD = 10 * SIZE, WORK_MS = 100, PAUSE_MS = 500, TICK_MS = 10, LONG_MS = 60000 };
+enum route { BUSY_ROUTE, OTHER_ROUTE, ROUTE_COUNT };
+
+ES_ATOMS(began);
+ES_SQL(database, .address = "never_created.db", .size = SIZE, .transaction_idle_ms = ES_INFINITY,
+       ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
+
+static void become_handler(enum route route)
+{
+    static const char routes[ROUTE_COUNT];
+    esi_handler_begin(es_self().id, &routes[route], NULL);
+}
+
+/* Reports when it has a connection, and keeps that for `work_ms`. If that is ES_INFINITY, it is late. */
+static void handler_main(es_term args)
+{
+    es_pid parent;
+    int route, serial;
+    int64_t work_ms;
+    EXPECT(es_match(args, ES_TUPLE(&parent, &route, &serial, &work_ms)));
+    become_handler((enum route)route);
+    EXPECT_INT(es_sql_run(&database, LONG_MS, "BEGIN DEFERRED", es_nil(), NULL), ES_OK);
+    if (work_ms == ES_INFINITY)
+        esi_handler_mark_late(es_self().id);
+    es_send(parent, ES_TUPLE(began, route, serial));
+    es_sleep(work_ms);
+    EXPECT_INT(es_sql_run(&database, LONG_MS, "COMMIT", es_nil(), NULL), ES_OK);
+}
+
+/* The handlers arrive in the order of their serial numbers. */
+static void flood(enum route route, int count, int64_t work_ms)
+{
+    for (int serial = 0; serial < count; serial++) {
+        es_spawn(handler_main, ES_TUPLE(es_self(), (int)route, serial, work_ms));
+        es_sleep(1);
+    }
+}
+
+static int64_t query_ms(const char *sql)
+{
+    const int64_t start_ns = es_now_ns();
+    EXPECT_INT(es_sql_run(&database, LONG_MS, sql, es_nil(), NULL), ES_OK);
+    return (es_now_ns() - start_ns) / 1000000;
+}
+
+SIMULATED_STORY(a_query_of_another_route_gets_the_next_free_connection, "")
+{
+    es_start(&database, 0);
+    become_handler(OTHER_ROUTE);
+    flood(BUSY_ROUTE, FLOOD, WORK_MS);
+    EXPECT_COMPARE(query_ms("SELECT n FROM t"), <=, WORK_MS + TICK_MS);
+    EXPECT_COMPARE(query_ms("INSERT INTO t VALUES (1)"), <=, WORK_MS + TICK_MS);
+}
+
+SIMULATED_STORY(so_does_a_caller_that_is_not_a_handler, "")
+{
+    es_start(&database, 0);
+    flood(BUSY_ROUTE, FLOOD, WORK_MS);
+    EXPECT_COMPARE(query_ms("SELECT n FROM t"), <=, WORK_MS + TICK_MS);
+}
+
+SIMULATED_STORY(a_query_of_the_same_route_waits_for_its_turn, "")
+{
+    es_start(&database, 0);
+    become_handler(BUSY_ROUTE);
+    flood(BUSY_ROUTE, FLOOD, WORK_MS);
+    EXPECT_COMPARE(query_ms("SELECT n FROM t"), >=, (FLOOD / SIZE - 1) * WORK_MS);
+}
+
+SIMULATED_STORY(two_floods_share_the_pool_and_each_keeps_its_order, "")
+{
+    int counts[ROUTE_COUNT] = {0}, route, serial;
+    es_start(&database, 0);
+    flood(BUSY_ROUTE, FLOOD, 10 * WORK_MS);
+    flood(OTHER_ROUTE, FLOOD, 10 * WORK_MS);
+    for (int i = 0; i < 2 * FLOOD; i++) {
+        EXPECT(got(ES_TUPLE(began, &route, &serial)));
+        EXPECT_COMPARE(abs(serial - counts[route]), <, SIZE); /* those that start together have no order */
+        counts[route]++;
+        EXPECT_COMPARE(abs(counts[BUSY_ROUTE] - counts[OTHER_ROUTE]), <=, 3 * SIZE);
+    }
+}
+
+SIMULATED_STORY(a_route_that_hangs_leaves_a_connection_to_the_others, "")
+{
+    es_start(&database, 0);
+    become_handler(OTHER_ROUTE);
+    flood(BUSY_ROUTE, FLOOD, ES_INFINITY);
+    es_sleep(PAUSE_MS + WORK_MS);
+    for (int i = 0; i < 20; i++) {
+        EXPECT_COMPARE(query_ms("SELECT n FROM t"), <=, TICK_MS);
+        es_sleep(WORK_MS);
+    }
+    for (int serial = 0; serial < FLOOD; serial++)
+        EXPECT(got(ES_TUPLE(began, (int)BUSY_ROUTE, serial)));
+}
+
+SIMULATED_STORY(a_route_without_late_handlers_may_take_all_connections, "")
+{
+    es_start(&database, 0);
+    flood(BUSY_ROUTE, 2 * SIZE, 10 * WORK_MS);
+    const int64_t start_ns = es_now_ns();
+    for (int serial = 0; serial < 2 * SIZE; serial++)
+        EXPECT(got(ES_TUPLE(began, (int)BUSY_ROUTE, serial)));
+    EXPECT_COMPARE((es_now_ns() - start_ns) / 1000000, <, 11 * WORK_MS);
+}
