@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "client.h"
 #include "listener/budget.h"
+#include "outcome.h"
 #include "platform/quota.h"
 
 enum { PART = 64 << 10 };
@@ -149,6 +150,15 @@ ORDERED_STORY(the_last_output_of_a_stopped_server_is_evicted_too_unless_its_clie
     EXPECT_COMPARE(rest_of(stalled.fd), <, 4L * BIG);
     client_read(reader, 3);
     client_read(healthy, 4);
+}
+
+LOGGED_STORY(the_eviction_of_such_output_is_logged)
+{
+    const es_pid listener = es_start(&limited, es_self());
+    client_linger(listener, 7);
+    client_open(listener, 7);
+    es_sleep(1000);
+    EXPECT_INT(times_logged("exceed .max_total_queued_bytes of their listener"), 1);
 }
 
 /* Returns the number of bytes that wait in the socket. */

@@ -209,10 +209,12 @@ SIMULATED_STORY(a_hold_of_readers_ends_before_they_could_fill_the_queue, "")
 {
     es_pid last = ES_NO_PID;
     start_and_hold_readers();
+    const es_pid first = es_spawn_link(quick_reader_main);
     for (int i = 0; i < 2 * QUEUE_LIMIT; i++) {
         last = es_spawn_link(quick_reader_main);
         es_sleep(1);
     }
+    EXPECT(!es_is_alive(first));
     EXPECT(!es_is_alive(last));
 }
 

@@ -9,6 +9,7 @@ enum { SIZE = 8, FLOOD = 10 * SIZE, WORK_MS = 100, PAUSE_MS = 500, TICK_MS = 10,
 enum route { BUSY_ROUTE, OTHER_ROUTE, ROUTE_COUNT };
 
 ES_ATOMS(began);
+ES_ATOM(pool, "database/pool");
 ES_SQL(database, .address = "never_created.db", .size = SIZE, .transaction_idle_ms = ES_INFINITY,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
 
@@ -110,4 +111,20 @@ SIMULATED_STORY(a_route_without_late_handlers_may_take_all_connections, "")
     for (int serial = 0; serial < 2 * SIZE; serial++)
         EXPECT(got(ES_TUPLE(began, (int)BUSY_ROUTE, serial)));
     EXPECT_COMPARE((es_now_ns() - start_ns) / 1000000, <, 11 * WORK_MS);
+}
+
+static int64_t pool_runtime_bytes(void)
+{
+    es_info info;
+    EXPECT(es_process_info(es_whereis(pool), &info));
+    return info.runtime_bytes;
+}
+
+SIMULATED_STORY(one_timer_serves_all_queries_that_wait, "")
+{
+    es_start(&database, 0);
+    flood(BUSY_ROUTE, 2 * SIZE, LONG_MS / 2);
+    const int64_t before = pool_runtime_bytes();
+    flood(BUSY_ROUTE, FLOOD, WORK_MS);
+    EXPECT_COMPARE(pool_runtime_bytes(), <, 2 * before);
 }

@@ -51,6 +51,14 @@ class Pools(Isolated):
         self.soon(lambda: self.engset('purge', 'app', status=None) and 'app.so@2' not in self.maps())
         self.assertEqual(self.job('workers'), '1')
 
+    def test_an_old_worker_that_does_not_exit_is_killed(self):
+        self.version(1, '-DTERMINATE=es_sleep(ES_INFINITY)')
+        self.version(2)
+        self.start()
+        self.upgrade(2)
+        self.assertEqual(self.job('workers'), '2')
+        self.soon(lambda: re.search('pool: worker .* has not exited within 5000 ms, and is killed', self.log()))
+
     def maps(self):
         with open(f'/proc/{self.node.pid}/maps') as file:
             return file.read()

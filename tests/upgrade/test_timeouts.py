@@ -25,6 +25,12 @@ class Timeouts(Node):
             self.soon(lambda: self.ask('driver', how) and 'refused: it has timed out' in self.engset('status', 'app'))
             self.soon(lambda: self.ask('driver', 'call') == '0')
 
+    def test_so_is_one_whose_event_handler_is_slow(self):
+        self.launch()
+        (self.home / 'slow2').touch()
+        self.engset('upgrade', 'app', 2)
+        self.soon(lambda: self.ask('driver', 'consult') and 'refused: it has timed out' in self.engset('status', 'app'))
+
     def test_a_locked_database_refuses_no_version_but_its_timeouts_are_counted(self):
         self.check_locked_database()
 
