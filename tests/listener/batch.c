@@ -9,7 +9,7 @@
 #include "proc/schedule/when_idle.h"
 #include "real_node.h"
 
-ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush, starve, sleeps, calls, hibernates, blocks);
+ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush, starve, sleeps, calls, hibernates, blocks, naps);
 
 enum { MS = 1000000, HOLD_NS = 20 * MS, BURST = 16 };
 
@@ -52,6 +52,8 @@ static void subscriber_wait(es_term how)
 {
     if (es_is(how, sleeps))
         es_sleep(ES_INFINITY);
+    if (es_is(how, naps))
+        es_sleep(1);
     if (es_is(how, calls))
         es_drop(es_call(es_whereis(calls), 0, ES_INFINITY));
     while (es_is(how, hibernates))
@@ -323,6 +325,15 @@ STORY(held_output_is_sent_once_before_a_callback_waits, "")
         EXPECT_INT(rest_of(client.fd), 0);
     }
     es_send_exit(callee, es_am_kill);
+}
+
+SIMULATED_STORY(the_terminate_hook_still_runs_after_such_a_wait, "")
+{
+    const struct client client = client_of(&batching);
+    send_together(client.server, "x", naps);
+    EXPECT_READ(client.fd, "x");
+    es_send(client.server, crash);
+    EXPECT_EQUAL(end_reason(client.server), es_am_badarg);
 }
 
 REAL_STORY(held_output_is_sent_before_a_blocking_section, 1, "")
