@@ -6,9 +6,9 @@
 #include "proc/process/handler.h"
 
 enum { SIZE = 8, FLOOD = 10 * SIZE, WORK_MS = 100, PAUSE_MS = 500, TICK_MS = 10, LONG_MS = 60000 };
-enum route { BUSY_ROUTE, OTHER_ROUTE, ROUTE_COUNT };
+enum route { BUSY_ROUTE, OTHER_ROUTE, NO_ROUTE, ROUTE_COUNT };
 
-ES_ATOMS(began);
+ES_ATOMS(began, committed);
 ES_ATOM(pool, "database/pool");
 ES_SQL(database, .address = "never_created.db", .size = SIZE, .transaction_idle_ms = ES_INFINITY,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
@@ -16,7 +16,8 @@ ES_SQL(database, .address = "never_created.db", .size = SIZE, .transaction_idle_
 static void become_handler(enum route route)
 {
     static const char routes[ROUTE_COUNT];
-    esi_handler_begin(es_self().id, &routes[route], NULL);
+    if (route != NO_ROUTE)
+        esi_handler_begin(es_self().id, &routes[route], NULL);
 }
 
 /* Reports when it has a connection, and keeps that for `work_ms`. If that is ES_INFINITY, it is late. */
@@ -67,6 +68,16 @@ SIMULATED_STORY(so_does_a_caller_that_is_not_a_handler, "")
     EXPECT_COMPARE(query_ms("SELECT n FROM t"), <=, WORK_MS + TICK_MS);
 }
 
+SIMULATED_STORY(the_callers_that_are_not_handlers_count_as_one_route, "")
+{
+    es_start(&database, 0);
+    flood(NO_ROUTE, 2 * FLOOD, WORK_MS);
+    EXPECT_COMPARE(query_ms("SELECT n FROM t"), >=, FLOOD / SIZE * WORK_MS);
+    flood(NO_ROUTE, FLOOD, WORK_MS);
+    become_handler(OTHER_ROUTE);
+    EXPECT_COMPARE(query_ms("SELECT n FROM t"), <=, WORK_MS + TICK_MS);
+}
+
 SIMULATED_STORY(a_query_of_the_same_route_waits_for_its_turn, "")
 {
     es_start(&database, 0);
@@ -101,6 +112,33 @@ SIMULATED_STORY(a_route_that_hangs_leaves_a_connection_to_the_others, "")
     }
     for (int serial = 0; serial < FLOOD; serial++)
         EXPECT(got(ES_TUPLE(began, (int)BUSY_ROUTE, serial)));
+}
+
+static void late_committer_main(es_term parent)
+{
+    become_handler(BUSY_ROUTE);
+    EXPECT_INT(es_sql_run(&database, LONG_MS, "BEGIN DEFERRED", es_nil(), NULL), ES_OK);
+    esi_handler_mark_late(es_self().id);
+    es_sleep(6 * PAUSE_MS);
+    es_send(parent, ES_TUPLE(committed, (int)es_sql_run(&database, LONG_MS, "COMMIT", es_nil(), NULL)));
+}
+
+/* The first query finds the pool full, and costs one transaction. The second finds that connection free. */
+SIMULATED_STORY(no_transaction_is_rolled_back_while_a_connection_is_free, "")
+{
+    es_start(&database, 0);
+    become_handler(BUSY_ROUTE);
+    for (int i = 0; i < SIZE; i++)
+        es_spawn_link(late_committer_main, es_self());
+    es_sleep(PAUSE_MS + WORK_MS);
+    query_ms("SELECT n FROM t");
+    query_ms("SELECT n FROM t");
+    int lost_count = 0, error;
+    for (int i = 0; i < SIZE; i++) {
+        EXPECT(got(ES_TUPLE(committed, &error)));
+        lost_count += error != ES_OK;
+    }
+    EXPECT_INT(lost_count, 1);
 }
 
 SIMULATED_STORY(a_route_without_late_handlers_may_take_all_connections, "")
