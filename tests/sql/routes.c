@@ -8,7 +8,7 @@
 enum { SIZE = 8, FLOOD = 10 * SIZE, WORK_MS = 100, PAUSE_MS = 500, TICK_MS = 10, LONG_MS = 60000 };
 enum route { BUSY_ROUTE, OTHER_ROUTE, NO_ROUTE, ROUTE_COUNT };
 
-ES_ATOMS(began, committed);
+ES_ATOMS(began, committed, hold);
 ES_ATOM(pool, "database/pool");
 ES_SQL(database, .address = "never_created.db", .size = SIZE, .transaction_idle_ms = ES_INFINITY,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
@@ -98,6 +98,48 @@ SIMULATED_STORY(two_floods_share_the_pool_and_each_keeps_its_order, "")
         counts[route]++;
         EXPECT_COMPARE(abs(counts[BUSY_ROUTE] - counts[OTHER_ROUTE]), <=, 3 * SIZE);
     }
+}
+
+/* Starts as many handlers as three connections can serve. */
+static void steady_load_main(es_term args)
+{
+    (void)args;
+    for (int i = 0; i < 100; i++) {
+        flood(OTHER_ROUTE, 3, WORK_MS);
+        es_sleep(WORK_MS - 3);
+    }
+}
+
+/* The other route can never get half of the connections, so the first one stays dominant. */
+SIMULATED_STORY(a_route_with_long_transactions_does_not_starve, "")
+{
+    es_start(&database, 0);
+    become_handler(BUSY_ROUTE);
+    flood(BUSY_ROUTE, SIZE / 2 + 1, LONG_MS);
+    flood(OTHER_ROUTE, 2 * SIZE, WORK_MS);
+    es_spawn_link(steady_load_main, es_nil());
+    es_sleep(10 * WORK_MS);
+    EXPECT_COMPARE(query_ms("SELECT n FROM t"), <=, 2 * SIZE * WORK_MS);
+}
+
+static void writer_main(es_term args)
+{
+    (void)args;
+    become_handler(BUSY_ROUTE);
+    query_ms("BEGIN");
+    es_sleep(WORK_MS);
+    query_ms("COMMIT");
+}
+
+SIMULATED_STORY(a_writer_that_a_hold_has_delayed_overtakes_afterwards, "")
+{
+    es_start(&database, 0);
+    become_handler(OTHER_ROUTE);
+    for (int i = 0; i < FLOOD; i++)
+        es_spawn_link(writer_main, es_nil());
+    es_sleep(WORK_MS);
+    es_send(pool, ES_TUPLE(hold, es_deadline_in_ms(WORK_MS)));
+    EXPECT_COMPARE(query_ms("INSERT INTO t VALUES (1)"), <, FLOOD / 2 * WORK_MS);
 }
 
 SIMULATED_STORY(a_route_that_hangs_leaves_a_connection_to_the_others, "")
