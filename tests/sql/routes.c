@@ -142,6 +142,25 @@ SIMULATED_STORY(a_writer_that_a_hold_has_delayed_overtakes_afterwards, "")
     EXPECT_COMPARE(query_ms("INSERT INTO t VALUES (1)"), <, FLOOD / 2 * WORK_MS);
 }
 
+static void patient_writer_main(es_term args)
+{
+    (void)args;
+    become_handler(OTHER_ROUTE);
+    query_ms("INSERT INTO t VALUES (1)");
+}
+
+/* At the front of the queue, the patient writer would keep the other one there until its timeout. */
+SIMULATED_STORY(a_writer_does_not_overtake_while_a_hold_keeps_it, "")
+{
+    es_start(&database, 0);
+    become_handler(BUSY_ROUTE);
+    flood(BUSY_ROUTE, SIZE / 2 + 1, LONG_MS);
+    es_send(pool, ES_TUPLE(hold, es_deadline_in_ms(8 * WORK_MS)));
+    es_spawn_link(patient_writer_main, es_nil());
+    es_sleep(1);
+    EXPECT_INT(es_sql_run(&database, 4 * WORK_MS, "INSERT INTO t VALUES (2)", es_nil(), NULL), ES_OK);
+}
+
 SIMULATED_STORY(a_route_that_hangs_leaves_a_connection_to_the_others, "")
 {
     es_start(&database, 0);
