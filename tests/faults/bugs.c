@@ -348,10 +348,15 @@ BUG(library_exits, 0, (library_exit(3), 0))
 
 /* ---- what raises no signal ---- */
 
+/* The neighbour gets the block only on the thread that has freed it, and a stall of the machine can move the
+ * scheduler to another thread. */
 static APART int write_after_free(void)
 {
-    char *block = freed_block();
-    neighbour_works();
+    char *block;
+    do {
+        block = freed_block();
+        neighbour_works();
+    } while (block != neighbours_late_block);
     return fill(block, 8);
 }
 

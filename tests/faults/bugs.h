@@ -19,8 +19,9 @@ struct bug {
 extern const struct bug bugs_start[] __asm__("__start_bugs");
 extern const struct bug bugs_end[] __asm__("__stop_bugs");
 
-extern FILE *output, *input;   /* /dev/null, and a file with some lines */
-extern char *neighbours_block; /* of malloc(); the neighbour's data follows it */
+extern FILE *output, *input;        /* /dev/null, and a file with some lines */
+extern char *neighbours_block;      /* of malloc(); the neighbour's data follows it */
+extern char *neighbours_late_block; /* from the last neighbour_works() */
 extern es_pid neighbour;
 
 /* Opens the files, and starts the neighbour. */

@@ -12,11 +12,11 @@ enum { BLOCKS = 4, BLOCK_BYTES = 24, PATIENCE_MS = 60000 };
 static const char own_text[] = "my own data";
 
 FILE *output, *input;
-char *neighbours_block;
+char *neighbours_block, *neighbours_late_block;
 es_pid neighbour;
 
 struct data {
-    char *blocks[BLOCKS], *late_block;
+    char *blocks[BLOCKS];
     char on_stack[2000];
     int descriptor;
 };
@@ -31,7 +31,7 @@ static char *block_new(size_t bytes)
 
 static bool data_is_whole(const struct data *data)
 {
-    bool is_whole = !data->late_block || strcmp(data->late_block, own_text) == 0;
+    bool is_whole = !neighbours_late_block || strcmp(neighbours_late_block, own_text) == 0;
     for (int i = 0; i < BLOCKS; i++)
         is_whole &= strcmp(data->blocks[i], own_text) == 0;
     for (size_t i = 0; i < sizeof data->on_stack; i++)
@@ -51,7 +51,7 @@ static void neighbour_main(void)
     for (;;)
         es_receive {
             es_case_call(from, work) {
-                data.late_block = block_new(56);
+                neighbours_late_block = block_new(56);
                 data.descriptor = fcntl(STDERR_FILENO, F_DUPFD, 0);
                 es_reply_to(from, strtok(words, ",") && localtime(&(time_t){1000000000}));
             }
