@@ -32,7 +32,7 @@ static void calls(void)
     EXPECT(es_own(pair, destructor) == ES_OK);
     LIB.relay(calls_back, -1);
     has_returned = true;
-    es_sleep(1);
+    es_sleep(1000); /* a short sleep can be over before the process has begun to wait */
     has_outlived_a_wait = true;
 }
 
